@@ -36,6 +36,9 @@ type PayloadsErased struct {
 	Wiped bool `json:"wiped,omitempty"`
 	// StreamPrefix records the request's stream prefix. It requires ClusterVersionTenants.
 	StreamPrefix string `json:"stream_prefix,omitempty"`
+	// Reduced lists the deleted events whose extracts have lost fields, if Positions are the '$extracts' events that had those
+	// fields. The leader appends such an erasure by itself. It requires ClusterVersionReducedExtracts.
+	Reduced []uint64 `json:"reduced,omitempty"`
 }
 
 // Check validates the erasure without consulting the log, and returns the first error.

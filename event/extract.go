@@ -17,6 +17,9 @@ const (
 // EventsExtracted is the payload of a system event that stores a batch of Extracts.
 type EventsExtracted struct {
 	Extracts []Extract `json:"extracts"`
+	// Through is set if the extracts replace larger ones. They suffice for the projections and schemas as of that position. It
+	// requires ClusterVersionReducedExtracts.
+	Through uint64 `json:"through,omitzero"`
 }
 
 // Extract holds those fields of a deleted event's data and metadata that projections read. It lets them rebuild the

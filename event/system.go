@@ -298,6 +298,9 @@ const (
 	// ClusterVersionErasedDeletions guarantees that an erasure includes the selected events that a deletion already permits wiping.
 	ClusterVersionErasedDeletions = 12
 
+	// ClusterVersionReducedExtracts lets the leader remove the fields from extracts that only the rows of deleted streams needed.
+	ClusterVersionReducedExtracts = 12
+
 	// ClusterVersionNewest is the highest version that this release supports. A new log starts with it if all nodes
 	// support it.
 	ClusterVersionNewest = 12

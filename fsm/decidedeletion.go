@@ -197,16 +197,37 @@ func (check *deletionCheck) validateStream(stream *event.DeletedStream, position
 func (d *decider) decideExtracts(c *event.Command, now int64) (event.Outcome, error) {
 	e := &c.Append.Events[0]
 	e.Position = d.next()
-	extracts, err := event.DecodeExtraction(e)
+	body, err := bodyOf[event.EventsExtracted](e)
 	if err != nil {
 		return refused(err.Error()), nil //nolint:nilerror // the outcome reports the error to the proposer
 	}
-	for _, extract := range extracts {
+	if reason, err := d.checkExtractsCurrent(body.Through); reason != "" || err != nil {
+		return notNow(reason), err
+	}
+	for _, extract := range body.Extracts {
 		if !d.state.Deletions.Deleted(extract.Position) || d.state.Erasures.Erased(extract.Position) {
 			return notNow(fmt.Sprintf("the event at position %d is not deleted, or it was erased", extract.Position)), nil
 		}
 	}
-	return d.accept(c, now, fold.ExtractPairs(extracts))
+	return d.accept(c, now, fold.ExtractPairs(body.Extracts))
+}
+
+// checkExtractsCurrent returns why extracts that the leader made as of position through may lack fields that projections now
+// read, or "". through is 0 if the command does not record it.
+func (d *decider) checkExtractsCurrent(through uint64) (reason string, err error) {
+	if through == 0 {
+		return "", nil
+	}
+	v := d.core.image.index.View(math.MaxUint64)
+	schemas, err := v.Head(event.StreamTypes)
+	v.Close()
+	switch {
+	case err != nil || schemas.Last > through:
+		return "a schema was registered at the same time", err
+	case d.state.catalog.Edited() > through && d.state.version >= event.ClusterVersionRetainedFields:
+		return "a projection was defined at the same time", nil
+	}
+	return "", nil
 }
 
 // decideDeletionPermit accepts a wipe permit, which allows nodes to remove the payloads of earlier deletions from their
@@ -220,17 +241,8 @@ func (d *decider) decideDeletionPermit(c *event.Command, now int64) (event.Outco
 		return refused(reason), nil //nolint:nilerror // the outcome reports the error to the proposer
 	}
 
-	// The leader made the extracts as of position body.Through, which is 0 if the permit does not record it. If a schema or
-	// a projection has changed since, the extracts may lack fields that projections now read.
-	v := d.core.image.index.View(math.MaxUint64)
-	schemas, err := v.Head(event.StreamTypes)
-	v.Close()
-	if err != nil || schemas.Last > body.Through && body.Through > 0 {
-		return notNow("a schema was registered at the same time"), err
-	}
-	isRedefined := body.Through > 0 && d.state.catalog.Edited() > body.Through
-	if isRedefined && d.state.version >= event.ClusterVersionRetainedFields {
-		return notNow("a projection was defined at the same time"), nil
+	if reason, err := d.checkExtractsCurrent(body.Through); reason != "" || err != nil {
+		return notNow(reason), err
 	}
 	allPermitted := true
 	for _, position := range body.Deletions {

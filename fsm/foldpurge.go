@@ -109,6 +109,12 @@ func (s *Storage) rangesToPurge(ctx context.Context, img *image, through uint64,
 	lacksKeys := false
 	for part := range v.Erasures.PartsAfter(after) {
 		lacksKeys = lacksKeys || part.Position <= incompletePosition
+		if part.Position > through {
+			continue
+		}
+		if err := errors.Join(watchdog.Check(ctx), plan.addReducedExtracts(img.log, part.Position)); err != nil {
+			return nil, err
+		}
 	}
 	plan.addRefolds(after, lacksKeys)
 	for _, position := range v.Erasures.PositionsBetween(after, through) {
@@ -185,6 +191,22 @@ func (p *purgePlan) addErasedDeletedEvent(log *eventlog.Log, position uint64) er
 		p.addDeletedStream(e.Stream)
 	}
 	return err
+}
+
+// addReducedExtracts adds the extracts whose larger predecessors the erasure at a position removes.
+func (p *purgePlan) addReducedExtracts(log *eventlog.Log, position uint64) error {
+	e, err := log.Read(position)
+	if err != nil {
+		return err
+	}
+	erasure, err := event.DecodeErasure(&e)
+	if err != nil {
+		return err
+	}
+	for _, reduced := range erasure.Reduced {
+		p.ranges = append(p.ranges, fold.ExtractRange(reduced))
+	}
+	return nil
 }
 
 // addDeletedStream adds the rows that are keyed by a stream. Other rows keep the effects of deleted events.

@@ -33,6 +33,7 @@ type deletionHistory struct {
 	byPosition       map[uint64]*event.StreamsDeleted
 	permitPositions  map[uint64]uint64 // position of a deletion → position of its wipe permit
 	permits          []wipePermit
+	reductions       []wipePermit             // the erasures after the restore point that have removed fields from extracts
 	timerCopies      map[uint64]uint64        // position of a timer's wipeable copy of deleted events → position of their deletion
 	finalDeletions   map[string]finalDeletion // by stream: its restored events stay deleted, because a later deletion may have wiped them
 }
@@ -93,6 +94,17 @@ func (d *deletionHistory) add(e *event.Event, definitions *fsm.Definitions) (err
 		d.byPosition[e.Position], err = event.DecodeDeletion(e)
 	case e.Type == event.TypeDeletionsReleased:
 		err = d.addPermit(e, definitions.Catalog())
+	case event.IsErasure(e) && e.Position > d.restorePosition:
+		err = d.addReduction(e, definitions.Catalog())
+	}
+	return err
+}
+
+// addReduction records the erasure e if it has reduced extracts to what the projections in catalog read.
+func (d *deletionHistory) addReduction(e *event.Event, catalog *projection.Catalog) error {
+	body, err := event.DecodeErasure(e)
+	if err == nil && len(body.Reduced) > 0 {
+		d.reductions = append(d.reductions, wipePermit{position: e.Position, events: (*positions.Set)(nil).With(body.Reduced), catalog: catalog})
 	}
 	return err
 }
@@ -216,6 +228,11 @@ func (c *copying) mustOmitPayload(e *event.Event) (omit bool, err error) {
 		// The extract was made for the definitions at the permit, and may lack fields that those at the restore point read.
 		isStreamDeleted := history.finalDeletions[e.Stream].isWholeStream
 		brokenProjection = fold.UncoveredProjection(history.catalogAtRestore, history.permits[permitIndex].catalog, e, isStreamDeleted)
+	}
+	for _, reduction := range history.reductions {
+		if brokenProjection == "" && reduction.events.Has(e.Position) {
+			brokenProjection = fold.UncoveredProjection(history.catalogAtRestore, reduction.catalog, e, true /* ended */)
+		}
 	}
 
 	if unexplained && c.wipedByLogID != "" && !c.WithoutLost {

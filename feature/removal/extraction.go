@@ -258,7 +258,7 @@ func rewriteExtracts(
 	}
 
 	// Step 3: store those extracts again, and only then erase the old batches.
-	commands, err = extractCommands(retained)
+	commands, err = extractCommands(retained, 0)
 	if err != nil {
 		return nil, err
 	}

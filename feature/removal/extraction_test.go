@@ -199,6 +199,7 @@ func TestExtracts_EqualTheSimpleFold(t *testing.T) {
 				}
 			}) {
 				releases++
+				reduceExtracts(t, l, steady, new(removal.ExtractReducer))
 			}
 		}
 		_, applied := steady.Applied()

@@ -95,7 +95,7 @@ type PermitCandidates struct {
 
 // ExtractCommands returns the commands that store the extracts. Commit them before PermitCommand.
 func (c *PermitCandidates) ExtractCommands() ([]event.Command, error) {
-	return extractCommands(c.extracts)
+	return extractCommands(c.extracts, 0)
 }
 
 // PermitCommand returns the wipe permit for the deletions in Positions.
@@ -105,10 +105,11 @@ func (c *PermitCandidates) PermitCommand() (event.Command, error) {
 	})
 }
 
-// extractCommands returns the commands that append the fields copied from deleted events to '$extracts'.
-func extractCommands(found []event.Extract) (all []event.Command, err error) {
+// extractCommands returns the commands that append the fields copied from deleted events to '$extracts'. through is
+// event.EventsExtracted.Through.
+func extractCommands(found []event.Extract, through uint64) (all []event.Command, err error) {
 	for batch := range event.SplitExtracts(found) {
-		c, err := event.SystemCommand(event.StreamExtracts, event.TypeEventsExtracted, event.EventsExtracted{Extracts: batch})
+		c, err := event.SystemCommand(event.StreamExtracts, event.TypeEventsExtracted, event.EventsExtracted{Extracts: batch, Through: through})
 		if err != nil {
 			return nil, err
 		}

@@ -31,7 +31,8 @@ const searchStepTimeout = time.Second
 
 // deletionRound is the leader's progress through one round. Only the Eraser's loop uses it.
 type deletionRound struct {
-	backlog backlog // the deletions that wait for the next round
+	backlog backlog        // the deletions that wait for the next round
+	reducer ExtractReducer // removes the fields that earlier rounds have retained for rows that are now deleted
 
 	pendingPermits      []event.Command // proposed once the search has ended and all live nodes have a snapshot
 	minSnapshotPosition uint64          // position that every live node's snapshot must include
@@ -68,7 +69,7 @@ func (eraser *Eraser) permitWipes(ctx context.Context, permittedPosition uint64)
 	if leader, _ := eraser.cluster.Leader(); leader == eraser.serverID {
 		// Evaluate this only once. Otherwise the wipe that the first call below starts would always delay the second.
 		mustDelay := sync.OnceValue(func() bool { return eraser.mustDelayPermit(ctx) })
-		return errors.Join(eraser.permitErasureWipes(ctx, mustDelay), eraser.permitDeletionWipes(ctx, permittedPosition, mustDelay))
+		return errors.Join(eraser.permitErasureWipes(ctx, mustDelay), eraser.reduceExtracts(ctx), eraser.permitDeletionWipes(ctx, permittedPosition, mustDelay))
 	}
 
 	// A former leader abandons its work. The new leader derives its own from the log.
@@ -119,6 +120,11 @@ func (eraser *Eraser) permitDeletionWipes(ctx context.Context, permittedPosition
 	}
 	round.pendingPermits = nil
 	return nil
+}
+
+// reduceExtracts runs one step of the ExtractReducer.
+func (eraser *Eraser) reduceExtracts(ctx context.Context) error {
+	return eraser.deletionRound.reducer.Step(ctx, eraser.machine, func(commands []event.Command) error { return eraser.propose(ctx, commands...) })
 }
 
 // propose proposes commands sequentially, and treats a rejection as an error.

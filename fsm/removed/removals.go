@@ -83,7 +83,7 @@ func AddRemovedPositions(events *positions.Set, log *eventlog.Log, e *event.Even
 }
 
 // EachPermittedDeletion calls visit for each deletion that the wipe permit e lists. It does nothing for any other event.
-func EachPermittedDeletion(log *eventlog.Log, e *event.Event, visit func(*event.StreamsDeleted) error) error {
+func EachPermittedDeletion(log eventReader, e *event.Event, visit func(*event.StreamsDeleted) error) error {
 	if !IsDeletionPermit(e) {
 		return nil
 	}

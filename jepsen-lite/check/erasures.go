@@ -171,7 +171,7 @@ func meant(r *history.Erase, e *history.Event, position uint64) bool {
 }
 
 // checkAsked finds events that are erased without a request. The leader may continue a requested erasure with the batches of
-// extracts, which have copies of fields of deleted events.
+// extracts, which have copies of fields of deleted events. It also erases those after it has reduced extracts.
 func (v *evidence) checkAsked(requests map[string]*history.Op, verdict *Verdict) {
 	requested := map[string]bool{} // by erasure ID
 	isOtherThanExtracts := func(p uint64) bool {
@@ -187,7 +187,8 @@ func (v *evidence) checkAsked(requests map[string]*history.Op, verdict *Verdict)
 			verdict.problem("position %d is not a valid erasure: %v", i+1, err)
 			continue
 		}
-		if requested[body.Erasure] && !slices.ContainsFunc(body.Positions, isOtherThanExtracts) {
+		mayEraseExtracts := requested[body.Erasure] || len(body.Reduced) > 0
+		if mayEraseExtracts && !slices.ContainsFunc(body.Positions, isOtherThanExtracts) {
 			continue
 		}
 		op := requests[body.Reason]

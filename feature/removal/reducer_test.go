@@ -1,0 +1,194 @@
+package removal_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"cairn/event"
+	"cairn/feature/backup"
+	"cairn/feature/offline"
+	"cairn/feature/removal"
+	"cairn/feature/rows"
+	"cairn/fsm/fold"
+	. "cairn/fsm/fsmtest"
+	"cairn/internal/testutil/eventually"
+	"cairn/server/node/nodetest"
+)
+
+const (
+	callerRows   = `{"match":{"category":"call"},"when":{"Ended":"{'email': event.data.email}"}}`
+	minutesTotal = `{"match":{"category":"call"},"key":"'all'","init":{"n":0},"when":{"Ended":"{'n': state.n + event.data.minutes}"}}`
+)
+
+// reduceExtracts runs one step of r, and returns the number of its commands.
+func reduceExtracts(t Failer, l *Ledger, m *Node, r *removal.ExtractReducer) (count int) {
+	t.Helper()
+	err := r.Step(context.Background(), m.Machine, func(commands []event.Command) error {
+		count = len(commands)
+		for _, c := range commands {
+			if o := Decided(t, m, l.Add(c)); !o.OK() {
+				return fmt.Errorf("rejected: %+v", o)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatalf("reduce extracts: %v", err)
+	}
+	return count
+}
+
+// The fields that a truncation has retained for a stream's row leave the disk with the whole stream. A total keeps its own, and
+// other streams keep theirs.
+func TestDelete_RemovesFieldsRetainedAtTruncation(t *testing.T) {
+	t.Parallel()
+	w := nodetest.Start(t, "n1", nodetest.OnFiles)
+	send := func(method, path, body string) {
+		t.Helper()
+		if status := w.Ask(t, method, path, body, nil); status >= 300 {
+			t.Fatalf("%s %s: status %d", method, path, status)
+		}
+	}
+	expect := func(w *nodetest.Node, projection, key, want string) {
+		t.Helper()
+		eventually.True(t, "the row "+want, func() bool {
+			_, position := w.Machine().Applied()
+			s, err := rows.NewReader(w.Machine()).Row(t.Context(), projection, key, rows.Moment{}, position)
+			return err == nil && string(s.Row.State) == want
+		})
+	}
+	w.Define("callers", callerRows)
+	w.Define("minutes", minutesTotal)
+	w.Define("dropped", strings.Replace(callerRows, `"when"`, `"key":"'all'","when"`, 1))
+	for stream, email := range map[string]string{"call-1": "zq@xv.example", "call-2": "kept@xv.example"} {
+		send("POST", "/v1/streams/"+stream+"/events", `{"type":"Ended","data":{"minutes":12,"email":"`+email+`"}}`)
+		send("POST", "/v1/streams/"+stream+"/events", `{"type":"Rated","data":{}}`)
+		send("DELETE", "/v1/streams/"+stream+"?before=2", "")
+	}
+	w.AwaitRemoved()
+	_, withDropped := w.Machine().Applied()
+	send("DELETE", "/v1/projections/dropped", "")
+	_, beforeDeletion := w.Machine().Applied()
+	w.Compact()
+
+	w.Delete("call-1")
+	eventually.True(t, "the erasure of the larger extract", func() bool {
+		position := w.Machine().Erasures().NewestPosition()
+		return position > 0 && w.Machine().Storage().WipedPosition() >= position
+	})
+	nodetest.ExpectNowhere(t, w.Options.Dir, "zq@xv.example")
+
+	from, _ := w.Save()
+	past, _ := nodetest.RestoreTo(t, "n2", from, beforeDeletion)
+	expect(past, "minutes", "all", `{"n":24}`)
+	expect(past, "callers", "call-2", `{"email":"kept@xv.example"}`)
+	files, from, err := backup.Open(t.Context(), from)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = backup.Restore(t.Context(), backup.RestoreOptions{
+		FS: vfs.Default, FromFS: files, From: from, Data: filepath.Join(t.TempDir(), "data"), NodeID: "n3", Raft: "127.0.0.1:7071", Now: time.Now,
+		Position: withDropped,
+	})
+	if uncovered, ok := errors.AsType[*backup.UncoveredError](err); !ok || uncovered.Projection != "dropped" {
+		t.Errorf("restore with a total that read the removed field = %v, want an error that names it", err)
+	}
+
+	w.Stop()
+	nodetest.ExpectNoTrace(t, w.Options.Dir, "zq@xv.example")
+	if _, err := offline.Rebuild(t.Context(), offline.RebuildOptions{FS: vfs.Default, Dir: w.Options.Dir}); err != nil {
+		t.Fatal(err)
+	}
+	nodetest.WantWhole(t, w.Options.Dir)
+	w.Start()
+	expect(w, "minutes", "all", `{"n":24}`)
+	expect(w, "callers", "call-2", `{"email":"kept@xv.example"}`)
+}
+
+// truncatedCall is a machine with one call, whose first event is truncated and has an extract for a row and a total.
+type truncatedCall struct {
+	m        *Node
+	l        *Ledger
+	position uint64
+}
+
+func newTruncatedCall(t *testing.T, data string, define func(*Ledger, *Node)) truncatedCall {
+	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
+	t.Cleanup(func() { _ = m.Close() })
+	Outcomes(t, m, l.Logs)
+	position := Decided(t, m, l.Add(Appended(One("call-1", "Ended", func(e *event.Event) { e.Data = []byte(data) })))).First
+	Decided(t, m, l.Add(Appended(One("call-1", "Rated"))))
+	define(l, m)
+	Define(t, l, m, "callers", callerRows)
+	Define(t, l, m, "minutes", minutesTotal)
+	Deleted(t, l, m, removal.DeleteTarget{Stream: "call-1", BeforeVersion: 2})
+	PermitDeletionWipes(t, l, m, func() {})
+	return truncatedCall{m, l, position}
+}
+
+// extract returns the stored record of the truncated event's extract.
+func (c truncatedCall) extract(t *testing.T) string {
+	v := c.m.View(0)
+	defer v.Close()
+	value, _, err := v.State().Row(fold.ExtractPairs([]event.Extract{{Position: c.position}})[0].Key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(value)
+}
+
+// An extract is reduced only after the wipe permit of the whole deletion. It keeps the stored value behind a converted field.
+func TestExtractReducer_KeepsStoredValues(t *testing.T) {
+	c := newTruncatedCall(t, `{"seconds":720,"email":"zq@xv.example"}`, func(l *Ledger, m *Node) {
+		PutSchema(t, l, m, "Ended", 1, `{"schema":{}}`)
+		PutSchema(t, l, m, "Ended", 2, `{"schema":{},"upcast":"{'minutes': data.seconds / 60, 'email': data.email}",
+			"examples":[{"old":{"seconds":60,"email":"a"},"new":{"minutes":1,"email":"a"}}]}`)
+	})
+	var r removal.ExtractReducer
+	Deleted(t, c.l, c.m, removal.DeleteTarget{Stream: "call-1"})
+	if count := reduceExtracts(t, c.l, c.m, &r); count > 0 {
+		t.Fatalf("got %d commands before the wipe permit, want none", count)
+	}
+	PermitDeletionWipes(t, c.l, c.m, func() {})
+	reduceExtracts(t, c.l, c.m, &r)
+	if got := c.extract(t); strings.Contains(got, "zq@") || !strings.Contains(got, `"seconds":720`) || !strings.Contains(got, `"minutes":12`) {
+		t.Errorf("extract = %q, want the seconds and the minutes, but not the address", got)
+	}
+	if count := reduceExtracts(t, c.l, c.m, new(removal.ExtractReducer)); count > 0 {
+		t.Errorf("got %d commands from the next leader, want none", count)
+	}
+}
+
+// A definition may rely on the fields of an extract, so it invalidates a reduction that was planned before it. The next leader
+// completes a reduction that lacks its erasure.
+func TestExtractReducer_Interrupted(t *testing.T) {
+	c := newTruncatedCall(t, `{"minutes":12,"email":"zq@xv.example"}`, func(*Ledger, *Node) {})
+	Deleted(t, c.l, c.m, removal.DeleteTarget{Stream: "call-1"})
+	PermitDeletionWipes(t, c.l, c.m, func() {})
+	proposeFirst := func(before func(), want event.OutcomeCode) {
+		t.Helper()
+		interrupted := errors.New("interrupted")
+		err := new(removal.ExtractReducer).Step(t.Context(), c.m.Machine, func(commands []event.Command) error {
+			before()
+			if o := Decided(t, c.m, c.l.Add(commands[0])); o.Code != want {
+				t.Errorf("outcome of the smaller extracts = %+v, want %v", o, want)
+			}
+			return interrupted
+		})
+		if !errors.Is(err, interrupted) {
+			t.Fatalf("step = %v, want %v", err, interrupted)
+		}
+	}
+	proposeFirst(func() { Define(t, c.l, c.m, "minutes", strings.Replace(minutesTotal, "state.n +", "1 + state.n +", 1)) }, event.NotNow)
+	proposeFirst(func() {}, event.Accepted)
+	if count := reduceExtracts(t, c.l, c.m, new(removal.ExtractReducer)); count != 1 || c.m.Erasures().Count() != 1 {
+		t.Errorf("got %d commands and %d erased events, want only the erasure of the old batch", count, c.m.Erasures().Count())
+	}
+}
