@@ -2,12 +2,11 @@ package index
 
 import (
 	"sync"
-	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// compactions is a Pebble compaction scheduler that runs one compaction at a time, and none until start is called.
+// compactions is a Pebble compaction scheduler that normally runs one compaction at a time, and none until start is called.
 // Pebble's default scheduler starts one during Open, which then waits for it. On a large index that delays node startup
 // by several seconds.
 type compactions struct {
@@ -15,11 +14,10 @@ type compactions struct {
 
 	mu      sync.Mutex // Pebble calls in with its own locks held, so never call into Pebble while holding mu
 	started bool
-	running bool
+	running int
+	extra   int  // number of further compactions that may run; see widen
 	refused bool // a request was denied since the last successful reserve
 	closed  bool
-
-	cancelled atomic.Bool // the running compaction must fail at its next write; changed under mu
 
 	granting sync.Mutex // held while grant polls Pebble for waiting compactions; acquired before mu
 }
@@ -41,21 +39,20 @@ func (c *compactions) TrySchedule() (bool, pebble.CompactionGrantHandle) {
 	return ok, c
 }
 
-// reserve claims the single compaction slot and reports whether it succeeded.
+// reserve claims a compaction slot and reports whether it succeeded.
 func (c *compactions) reserve() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.started || c.running || c.closed {
+	if !c.started || c.running > c.extra || c.closed {
 		c.refused = true
 		return false
 	}
-	c.running = true
-	c.cancelled.Store(false)
+	c.running++
 	c.refused = false
 	return true
 }
 
-// UpdateGetAllowedWithoutPermission does nothing: here at most one compaction runs at a time.
+// UpdateGetAllowedWithoutPermission does nothing: the limit does not depend on Pebble.
 func (c *compactions) UpdateGetAllowedWithoutPermission() {}
 
 // start lets compactions begin.
@@ -66,32 +63,40 @@ func (c *compactions) start() {
 	c.grant()
 }
 
-// cancelRunning makes the running compaction fail, if there is one.
-func (c *compactions) cancelRunning() {
+// widen allows that many compactions to run beside the first.
+func (c *compactions) widen(extra int) {
+	c.mu.Lock()
+	c.extra = extra
+	c.mu.Unlock()
+	c.grant()
+}
+
+// isFull reports whether another compaction would have to wait.
+func (c *compactions) isFull() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.cancelled.Store(c.running)
+	return c.running > c.extra
 }
 
 // Done is called by Pebble when a compaction finishes.
 func (c *compactions) Done() {
 	c.mu.Lock()
-	c.running = false
+	c.running--
 	c.mu.Unlock()
 	c.grant()
 }
 
-// grant starts a waiting compaction if Pebble has one and none is running.
+// grant starts waiting compactions while Pebble has any and a slot is free.
 func (c *compactions) grant() {
 	c.granting.Lock()
 	defer c.granting.Unlock()
 	for c.reserve() {
 		waiting, _ := c.db.GetWaitingCompaction()
 		if waiting && c.db.Schedule(c) {
-			return
+			continue
 		}
 		c.mu.Lock()
-		c.running = false
+		c.running--
 		retry := c.refused // retry if a request was denied while grant held the slot
 		c.mu.Unlock()
 		if !retry {

@@ -79,7 +79,7 @@ func (fs guardedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.Fil
 		fs.syncParent(name)
 	}
 	if err == nil && category == compacting {
-		f = fs.store.paced(f)
+		f = fs.store.paced(f, name)
 	}
 	return f, err
 }

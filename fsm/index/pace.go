@@ -41,20 +41,27 @@ func (s *store) isUrgent() bool {
 type pacedFile struct {
 	vfs.File
 	store *store
+	path  string
 	since time.Time     // time at which the previous write finished
 	owed  time.Duration // accumulated sleep time
 }
 
-func (s *store) paced(f vfs.File) vfs.File {
-	return &pacedFile{File: f, store: s, since: time.Now()}
+func (s *store) paced(f vfs.File, path string) vfs.File {
+	return &pacedFile{File: f, store: s, path: path, since: time.Now()}
 }
 
 // Write sleeps as needed to throttle the compaction. Pebble calls it every few kilobytes from a goroutine that holds no
 // Pebble locks, so sleeping delays only the compaction.
 func (f *pacedFile) Write(p []byte) (int, error) {
+	j := f.store.jobs.writing(f.path)
+	if j != nil && j.cancelled.Load() {
+		return 0, pebble.ErrCancelledCompaction
+	}
 	f.owed += restShare * min(time.Since(f.since), mostWork)
 	if f.owed >= leastRest {
-		if f.store.above.Load() < hurryAt && f.store.waiting.Load() == 0 && !f.store.isUrgent() {
+		mayDelayPurge := j == nil || j.hasRows || f.store.compactions.isFull()
+		isUrgent := mayDelayPurge && f.store.isUrgent()
+		if f.store.above.Load() < hurryAt && f.store.waiting.Load() == 0 && !isUrgent {
 			select {
 			case <-time.After(f.owed):
 			case <-f.store.stop:
@@ -66,9 +73,6 @@ func (f *pacedFile) Write(p []byte) (int, error) {
 	case <-f.store.stop:
 		return 0, pebble.ErrCancelledCompaction
 	default:
-	}
-	if f.store.compactions.cancelled.Load() {
-		return 0, pebble.ErrCancelledCompaction
 	}
 	n, err := f.File.Write(p)
 	f.since = time.Now()

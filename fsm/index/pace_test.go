@@ -35,7 +35,7 @@ func TestPacedFile_Throttles(t *testing.T) {
 			s := &x.store
 			s.above.Store(test.above)
 			s.waiting.Store(test.waiting)
-			begun, paced := time.Now(), s.paced(f)
+			begun, paced := time.Now(), s.paced(f, "table")
 			for range pieces {
 				time.Sleep(work)
 				if n, err := paced.Write([]byte("records")); n != 7 || err != nil {

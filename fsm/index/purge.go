@@ -22,6 +22,19 @@ const (
 	purgeWaitTimeout  = 10 * time.Minute
 )
 
+// One of Pebble's own compactions may rewrite most of the index. An urgent purge therefore runs beside it, and cancels it if
+// it keeps old tables alive.
+const (
+	// extraCompactions is the number of further compactions that may run during an urgent purge. Pebble prefers its own ones, so
+	// they take some of these slots.
+	extraCompactions = 3
+	// cancelBelow is the number of L0 sublevels from which no purge cancels a compaction, so that frequent purges cannot
+	// prevent all of them.
+	cancelBelow = 32
+)
+
+func (s *store) mayCancelJobs() bool { return s.isUrgent() && s.above.Load() < cancelBelow }
+
 // Purge physically removes the deleted and overwritten rows in the ranges, and all rows that DropRows has deleted. They
 // otherwise stay on disk until Pebble compacts them. A Commit must have run since the deletion, because the previous
 // commit's Pebble snapshot still pins the rows.
@@ -46,6 +59,13 @@ func (x *Index) Purge(ctx context.Context, ranges []KeyRange) error {
 // purge implements Purge. dbOf(s) is the Pebble database. s.guard runs a call that may write, and returns early if
 // the store fails.
 func (s *store) purge(ctx context.Context, ranges []KeyRange) error {
+	if s.isUrgent() {
+		widen := func(extra int) error { return s.guard(func() error { s.compactions.widen(extra); return nil }) }
+		if err := widen(extraCompactions); err != nil {
+			return err
+		}
+		defer widen(0) //nolint:errcheck // the store has reported its failure
+	}
 	// Step 1: wait for older Pebble snapshots to close, because compactions keep the rows that are visible to them. The
 	// latest commit's snapshot stays open.
 	err := pollUntil(ctx, func() (bool, error) { return dbOf(s).Metrics().Snapshots.Count <= 1, s.failed() })
@@ -66,9 +86,13 @@ func (s *store) purge(ctx context.Context, ranges []KeyRange) error {
 		return err
 	}
 	// Step 4: wait until Pebble has deleted the sstables that the compaction has made obsolete.
+	holders := s.jobs.all() // a compaction keeps all tables that existed when it began
 	err = pollUntil(ctx, func() (bool, error) {
 		stillObsolete, _, err := s.listStaleFiles() // list again: an sstable that a compaction was still writing may be live by now
 		obsoleteTables = slices.DeleteFunc(obsoleteTables, func(name string) bool { return !slices.Contains(stillObsolete, name) })
+		if len(obsoleteTables) > 0 && s.mayCancelJobs() {
+			cancelJobs(holders)
+		}
 		return len(obsoleteTables) == 0, err
 	})
 	if err != nil {

@@ -199,6 +199,63 @@ func TestPurge_CancelsCompaction(t *testing.T) {
 	}
 }
 
+// endlessFS makes the first compaction after isArmed is set last until it is cancelled.
+type endlessFS struct {
+	vfs.FS
+	x       *Index
+	isArmed atomic.Bool
+	began   chan struct{}
+}
+
+func (fs *endlessFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if category == compacting && fs.isArmed.CompareAndSwap(true, false) {
+		j := fs.x.store.jobs.all()[0]
+		close(fs.began)
+		if err := pollUntil(context.Background(), func() (bool, error) { return j.cancelled.Load(), nil }); err != nil {
+			return nil, err
+		}
+	}
+	return fs.FS.Create(name, category)
+}
+
+// An urgent purge does not wait for a compaction of the events' index, whose duration grows with the log.
+func TestPurge_OvertakesOtherCompaction(t *testing.T) {
+	fs := &endlessFS{FS: vfs.NewMem(), began: make(chan struct{})}
+	x, commit := purged(t, fs)
+	defer x.Close()
+	defer func() { cancelJobs(x.store.jobs.all()) }()
+	if err := x.Purge(t.Context(), []KeyRange{KeysWithPrefix(nil)}); err != nil { // moves all rows to the last level
+		t.Fatal(err)
+	}
+	fs.x = x
+	fs.isArmed.Store(true)
+	for isRunning := false; !isRunning; { // Pebble compacts once there are enough tables
+		commit()
+		select {
+		case <-fs.began:
+			isRunning = true
+		case <-time.After(purgePollInterval):
+		}
+	}
+	if len(x.store.jobs.withRows()) > 0 {
+		t.Fatal("the running compaction has rows")
+	}
+	if err := x.WriteRows([]Pair{{Key: []byte("old/Secretia 1 001")}}); err != nil {
+		t.Fatal(err)
+	}
+	commit()
+
+	defer x.HurryWhile(func() bool { return true })()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if err := x.Purge(ctx, []KeyRange{KeysWithPrefix([]byte("old/"))}); err != nil {
+		t.Fatal(err)
+	}
+	if found := filesWith(t, fs, "state", "Secretia 1 001"); len(found) > 0 {
+		t.Errorf("the row is still in %v", found)
+	}
+}
+
 // The tables that Purge writes to force compactions do not accumulate.
 func TestPurge_TablesDoNotAccumulate(t *testing.T) {
 	x, _ := purged(t, vfs.NewMem())

@@ -58,16 +58,18 @@ func (p *tablePurge) recordTables(ctx context.Context) error {
 		return err
 	}
 
-	// Wait for the running compaction, because it still keeps rows for snapshots that have been closed since it began.
-	before := db.Metrics().Compact
+	// Wait for the running compactions of rows, because they still keep rows for snapshots that have been closed since they began.
+	running := p.store.jobs.withRows()
+	if p.store.mayCancelJobs() {
+		cancelJobs(running)
+	}
 	err := pollUntil(ctx, func() (bool, error) {
-		now := db.Metrics().Compact
-		oneFinished := now.Count-now.DeleteOnlyCount > before.Count-before.DeleteOnlyCount
-		return now.NumInProgress == 0 || oneFinished, nil
+		return !slices.ContainsFunc(running, func(j *job) bool { return !j.ended.Load() }), p.store.failed()
 	})
 	if err != nil {
 		return err
 	}
+	db.Metrics() // takes Pebble's lock, which a compaction holds from its end until its tables are listed
 
 	levels, err := p.tables(KeysWithPrefix(nil), pebble.WithProperties())
 	p.existed = make(map[uint64]bool)
@@ -115,7 +117,7 @@ func (p *tablePurge) compactToLastLevel(ctx context.Context) error {
 func (p *tablePurge) compact(ctx context.Context, r KeyRange) error {
 	err := dbOf(p.store).Compact(ctx, r.first, r.end, false /* parallelize */)
 	if err != nil && ctx.Err() != nil {
-		p.store.compactions.cancelRunning()
+		cancelJobs(p.store.jobs.withRows())
 	}
 	return err
 }

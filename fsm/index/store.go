@@ -77,6 +77,7 @@ type store struct {
 
 	synced      syncedLogs
 	compactions compactions
+	jobs        jobs
 	manifests   atomic.Uint64 // number of MANIFEST files created since Open
 
 	// flushed is signaled after each flush or compaction, so that idle iterators, which pin obsolete sstables, get
@@ -163,7 +164,9 @@ func (s *store) open(opts *Options, memTable uint64) error {
 			},
 			ManifestCreated: func(pebble.ManifestCreateInfo) { s.manifests.Add(1) },
 			FlushEnd:        func(pebble.FlushInfo) { s.noteFlushed() },
-			CompactionEnd:   func(pebble.CompactionInfo) { s.noteCompacted() },
+			CompactionBegin: s.jobs.begin,
+			TableCreated:    s.jobs.noteOutput,
+			CompactionEnd:   s.noteCompacted,
 			WriteStallBegin: func(pebble.WriteStallBeginInfo) { s.stalled() },
 			WriteStallEnd:   func() { s.waiting.Add(-1) },
 		},
@@ -204,7 +207,8 @@ func (s *store) checkpoint(dir string) error {
 	})
 }
 
-func (s *store) noteCompacted() {
+func (s *store) noteCompacted(info pebble.CompactionInfo) {
+	s.jobs.end(info)
 	s.noteFlushed()
 	select {
 	case s.compacted <- struct{}{}:
