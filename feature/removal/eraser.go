@@ -178,6 +178,11 @@ func (eraser *Eraser) currentFileSet() fileSetID {
 // locallyWipedPosition returns the position of the latest erasure or deletion that this node has wiped from its files since startup.
 func (eraser *Eraser) locallyWipedPosition() uint64 { return eraser.sweep.Load().locallyWipedPosition }
 
+// finishedPosition is like locallyWipedPosition, but includes the progress from before the startup.
+func (eraser *Eraser) finishedPosition() uint64 {
+	return max(eraser.machine.Storage().SweptPosition(), eraser.locallyWipedPosition())
+}
+
 // CheckMovedAside returns an error if an erasure stays incomplete because this node has kept an earlier data directory
 // under another name. Only the operator may delete that.
 func (eraser *Eraser) CheckMovedAside(context.Context) error {

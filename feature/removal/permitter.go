@@ -26,8 +26,20 @@ import (
 //  3. It waits until every live node has a snapshot, so that no crash can revert a node to a state that needs the payloads.
 //  4. It proposes the permits, and waits for its own node's sweep, but not for its reclaimer.
 
-// searchStepTimeout limits one step of the search for deletions that can be wiped, and thereby the time that Apply needs for the result.
-const searchStepTimeout = time.Second
+const (
+	// searchStepTimeout limits one step of the search for deletions that can be wiped, and thereby the time that Apply needs for the result.
+	searchStepTimeout = time.Second
+	// shortStepTimeout replaces it during an erasure, each of whose steps may have to wait for one of the search.
+	shortStepTimeout = 50 * time.Millisecond
+)
+
+// stepTimeout returns the time for one step of a search.
+func (eraser *Eraser) stepTimeout() time.Duration {
+	if eraser.hasErasureAfter(eraser.finishedPosition()) {
+		return shortStepTimeout
+	}
+	return searchStepTimeout
+}
 
 // deletionRound is the leader's progress through one round. Only the Eraser's loop uses it.
 type deletionRound struct {
@@ -88,8 +100,7 @@ func (eraser *Eraser) permitDeletionWipes(ctx context.Context, permittedPosition
 	}
 
 	// Wait for the previous round's wipe, but only in the local files, because the archive may take much longer.
-	storage := eraser.machine.Storage()
-	localPosition := storage.PurgedThrough(max(storage.SweptPosition(), eraser.locallyWipedPosition()))
+	localPosition := eraser.machine.Storage().PurgedThrough(eraser.finishedPosition())
 	if localPosition < permittedPosition {
 		return nil
 	}
@@ -124,7 +135,8 @@ func (eraser *Eraser) permitDeletionWipes(ctx context.Context, permittedPosition
 
 // reduceExtracts runs one step of the ExtractReducer.
 func (eraser *Eraser) reduceExtracts(ctx context.Context) error {
-	return eraser.deletionRound.reducer.Step(ctx, eraser.machine, func(commands []event.Command) error { return eraser.propose(ctx, commands...) })
+	propose := func(commands []event.Command) error { return eraser.propose(ctx, commands...) }
+	return eraser.deletionRound.reducer.Step(ctx, eraser.machine, eraser.stepTimeout(), propose)
 }
 
 // propose proposes commands sequentially, and treats a rejection as an error.
@@ -199,7 +211,7 @@ func (eraser *Eraser) searchPermitCandidates(ctx context.Context) error {
 	}
 
 	endPosition := min(round.searchedDeletions.NewestPosition(), round.searchedUndoLimit)
-	found, err := FindPermitCandidates(ctx, eraser.machine, round.resumePosition, endPosition, searchStepTimeout)
+	found, err := FindPermitCandidates(ctx, eraser.machine, round.resumePosition, endPosition, eraser.stepTimeout())
 	if err == nil {
 		err = eraser.queuePermit(ctx, &found)
 	}

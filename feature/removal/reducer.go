@@ -35,9 +35,9 @@ type ExtractReducer struct {
 	isDone           bool   // there are no later ones
 }
 
-// Step examines the next '$extracts' events, for about searchStepTimeout. It passes the resulting commands to commit, which must
+// Step examines the next '$extracts' events, for about timeLimit. It passes the resulting commands to commit, which must
 // propose them in order, and stop at the first rejection.
-func (r *ExtractReducer) Step(ctx context.Context, m fsm.Reader, commit func([]event.Command) error) error {
+func (r *ExtractReducer) Step(ctx context.Context, m fsm.Reader, timeLimit time.Duration, commit func([]event.Command) error) error {
 	v := m.View(0).WithDeleted()
 	defer v.Close()
 	catalog := m.Catalog()
@@ -56,7 +56,7 @@ func (r *ExtractReducer) Step(ctx context.Context, m fsm.Reader, commit func([]e
 	batches.Seek(examinedPosition + 1)
 	startTime := time.Now()
 	position, hasMore := batches.Next()
-	for ; hasMore && !found.isFull() && time.Since(startTime) < searchStepTimeout; position, hasMore = batches.Next() {
+	for ; hasMore && !found.isFull() && time.Since(startTime) < timeLimit; position, hasMore = batches.Next() {
 		if err := cmp.Or(watchdog.Check(ctx), found.addBatch(position)); err != nil {
 			return err
 		}

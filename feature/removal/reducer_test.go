@@ -30,7 +30,7 @@ const (
 // reduceExtracts runs one step of r, and returns the number of its commands.
 func reduceExtracts(t Failer, l *Ledger, m *Node, r *removal.ExtractReducer) (count int) {
 	t.Helper()
-	err := r.Step(context.Background(), m.Machine, func(commands []event.Command) error {
+	err := r.Step(context.Background(), m.Machine, time.Hour, func(commands []event.Command) error {
 		count = len(commands)
 		for _, c := range commands {
 			if o := Decided(t, m, l.Add(c)); !o.OK() {
@@ -175,7 +175,7 @@ func TestExtractReducer_Interrupted(t *testing.T) {
 	proposeFirst := func(before func(), want event.OutcomeCode) {
 		t.Helper()
 		interrupted := errors.New("interrupted")
-		err := new(removal.ExtractReducer).Step(t.Context(), c.m.Machine, func(commands []event.Command) error {
+		err := new(removal.ExtractReducer).Step(t.Context(), c.m.Machine, time.Hour, func(commands []event.Command) error {
 			before()
 			if o := Decided(t, c.m, c.l.Add(commands[0])); o.Code != want {
 				t.Errorf("outcome of the smaller extracts = %+v, want %v", o, want)

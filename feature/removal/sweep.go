@@ -154,14 +154,16 @@ func (eraser *Eraser) purgeRows(ctx context.Context, s *sweep) (err error) {
 	return err
 }
 
+// hasErasureAfter reports whether an erasure is ready for its wipe permit, or has one for positions after the given one.
+func (eraser *Eraser) hasErasureAfter(position uint64) bool {
+	_, minSnapshotPosition := eraser.machine.Storage().NextErasureToPermit()
+	permittedPosition, _ := eraser.machine.Erasures().LastPermit()
+	return minSnapshotPosition > 0 || permittedPosition > position
+}
+
 // untilErasure calls work, and cancels it with the result errErasureFirst once an erasure after a position needs the Eraser's loop.
 func (eraser *Eraser) untilErasure(ctx context.Context, after uint64, work func(context.Context) error) error {
-	erasureWaits := func() bool {
-		_, minSnapshotPosition := eraser.machine.Storage().NextErasureToPermit()
-		permittedPosition, _ := eraser.machine.Erasures().LastPermit()
-		return minSnapshotPosition > 0 || permittedPosition > after
-	}
-	if erasureWaits() {
+	if eraser.hasErasureAfter(after) {
 		return errErasureFirst
 	}
 
@@ -169,7 +171,7 @@ func (eraser *Eraser) untilErasure(ctx context.Context, after uint64, work func(
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
 		for sleep.For(ctx, erasurePollInterval) == nil {
-			if erasureWaits() {
+			if eraser.hasErasureAfter(after) {
 				cancel(errErasureFirst)
 			}
 		}
