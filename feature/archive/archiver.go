@@ -22,6 +22,9 @@ import (
 const (
 	// mergeAt is the number of recent files that putRecent merges into a new one.
 	mergeAt = 3
+	// maxMergeRatio keeps a few small events from causing another upload of as many large ones: a merge absorbs no file that has
+	// over this many times the bytes of all later ones.
+	maxMergeRatio = 8
 	// worth sets the re-upload threshold: an archived segment is replaced once the local file is smaller by 1/worth, a
 	// quarter.
 	worth = 4
@@ -248,9 +251,18 @@ func (a *Archiver) upload(ctx context.Context, tidy bool) (position uint64, err 
 // faster than many small ones, so the new file absorbs its predecessors whenever mergeAt of them are no larger than it
 // is. As in size-tiered compaction, each event is uploaded a few times and few files remain.
 func (a *Archiver) putRecent(ctx context.Context, recent []part, next part) ([]part, error) {
+	newest, err := a.Log.Excerpt(next.first, next.last, false /* finished */)
+	if err != nil {
+		return recent, err
+	}
+	laterBytes := newest.Size()
 	needed := len(recent)
 	for from := needed; from > 0 && !recent[from-1].finished && recent[from-1].events() <= next.events(); {
 		from--
+		if a.stored[recent[from]] > maxMergeRatio*laterBytes {
+			break
+		}
+		laterBytes += a.stored[recent[from]]
 		if needed-from == mergeAt {
 			needed = from
 			next.first = recent[from].first

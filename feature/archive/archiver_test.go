@@ -491,3 +491,25 @@ func TestArchiver_DeletedHead(t *testing.T) {
 		}
 	}
 }
+
+// Small events do not cause another upload of a file with as many large ones.
+func TestArchiver_MergesBySize(t *testing.T) {
+	n, store := archivetest.NewWithSegmentSize(t, 1<<20), newRemote(t)
+	a := newArchiver(n, store)
+	n.Add(1, 1, strings.Repeat("a", 16<<10))
+	upload(t, a)
+	store.puts()
+	for range 4 {
+		n.Add(1, 1, "b")
+		upload(t, a)
+	}
+	for _, name := range store.puts() {
+		if strings.Contains(name, "recent/00000000000000000001-") {
+			t.Errorf("uploaded %s, which has the large event", name)
+		}
+	}
+	files, err := store.List(t.Context(), archivetest.ID+"/recent/")
+	if err != nil || len(files) != 2 {
+		t.Errorf("the recent files are %v, %v; want one for the large event, and one for the others", files, err)
+	}
+}

@@ -41,10 +41,16 @@ type Log struct {
 // New returns an empty log.
 func New(t testing.TB) *Log {
 	t.Helper()
+	return NewWithSegmentSize(t, 4096)
+}
+
+// NewWithSegmentSize is like New for another size of the segments.
+func NewWithSegmentSize(t testing.TB, size int64) *Log {
+	t.Helper()
 	log, err := eventlog.Open(eventlog.Options{FS: vfs.NewMem(), Dir: "/log"})
 	must(t, err)
 	must(t, log.Cut())
-	must(t, log.Create(eventlog.LogID(uuid.MustParse(ID)), 4096))
+	must(t, log.Create(eventlog.LogID(uuid.MustParse(ID)), size))
 	t.Cleanup(func() { must(t, log.Close()) })
 	return &Log{Log: log, t: t, Time: 1_700_000_000_000_000_000, ID: ID}
 }
