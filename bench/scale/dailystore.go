@@ -265,12 +265,13 @@ func (s *dailyStore) measureDeletion(ctx context.Context) (cost, error) {
 	return s.averageCost(ctx, 1, deleteOne, s.awaitWiped, s.settle)
 }
 
-// measureErasures erases customers from the first half of the log, one at a time.
+// measureErasures erases customers from the first half of the log, one at a time. An erasure makes the node upload all tables
+// that have changed since its last daily upload of the state. The first one is not measured, because those are the load's.
 func (s *dailyStore) measureErasures(ctx context.Context) (cost, error) {
-	const erasures = 2
+	const erasures = 3
 	customer := 0
 	erase := func(ctx context.Context) error {
-		customer += s.orders / ordersPerCustomer / 2 / erasures
+		customer += s.orders / ordersPerCustomer / 2 / (erasures + 1)
 		r, err := request(ctx, s.node, "POST", "/v1/erasures", fmt.Appendf(nil, `{"tag":"customer:%d","reason":"benchmark"}`, customer), 202)
 		if err != nil {
 			return err
@@ -286,6 +287,9 @@ func (s *dailyStore) measureErasures(ctx context.Context) (cost, error) {
 			err := getJSON(ctx, s.node, "/v1/erasures/"+erasure.ID, &erasure)
 			return erasure.Gone, err
 		})
+	}
+	if err := inSequence(ctx, erase, s.settle); err != nil {
+		return cost{}, err
 	}
 	return s.averageCost(ctx, erasures, erase, s.settle)
 }

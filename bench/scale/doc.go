@@ -56,7 +56,8 @@
 // All nodes run at once, because the figures are bytes and CPU time. A removal is measured from its request until the data is
 // gone and the archive has not changed for -settle. Bytes read and written are those of system calls, including the network.
 // During the trickle, a visit expires and the oldest session is deleted every two seconds. The trickle stands for an hour, so
-// the node's -wipe-deadline is set to its length. The daily removal of deleted data from the archive is not included.
+// the node's -wipe-deadline is set to its length. The daily removal of deleted data from the archive is not included, nor is the daily
+// upload of the state. An erasure brings that upload forward, so one erasure precedes the measured ones.
 //
 // Measurements that read /proc or the CPU time, or drop the page cache, work on Linux only.
 package main
