@@ -34,6 +34,8 @@ func (c pacedCluster) Writes() (time.Duration, int64) {
 // OnPace makes the eraser call f at each throttled step of a wipe.
 func (eraser *Eraser) OnPace(f func()) { eraser.reclaimer.cluster = pacedCluster{eraser.cluster, f} }
 
+func (eraser *Eraser) SetWipeDeadline(deadline time.Duration) { eraser.wipeDeadline = deadline }
+
 // PostponeSince pretends that erasures have delayed the rows of deleted streams since the given time.
 func (eraser *Eraser) PostponeSince(since time.Time) { eraser.postponeTime = since }
 

@@ -92,6 +92,7 @@ func (eraser *Eraser) runPhase(ctx context.Context, s *sweep) error {
 		if err := eraser.snapshots.SyncRemovals(); err != nil || s.postponesDeletedRows {
 			return err
 		}
+		eraser.postponeTime = time.Time{}
 		return eraser.machine.Storage().RecordRowsPurged(s.permittedPosition)
 	case phaseArchive:
 		if eraser.machine.Storage().SweptPosition() >= s.permittedPosition { // the sweep has only purged postponed rows since
@@ -116,6 +117,12 @@ func (eraser *Eraser) wipeSegments(ctx context.Context, permittedPosition uint64
 	return err
 }
 
+// Erasures may delay the purge of deleted rows for 1/postponeShare of the deadline, and at least for minPostponeTime.
+const (
+	postponeShare   = 4
+	minPostponeTime = 10 * time.Second
+)
+
 var (
 	errDeletedRowsRemain = task.Waiting("rows of deleted streams have not been removed yet")
 	errErasureFirst      = task.Waiting("the rows of deleted streams are removed after an erasure")
@@ -128,7 +135,7 @@ func (eraser *Eraser) purgeRows(ctx context.Context, s *sweep) (err error) {
 	erasedPosition, _ := eraser.machine.Erasures().LastPermit()
 	hasErasure := min(erasedPosition, s.permittedPosition) > max(s.locallyWipedPosition, storage.SweptPosition())
 	// Uninterrupted erasures must not keep deleted rows on disk forever.
-	isOverdue := !eraser.postponeTime.IsZero() && time.Since(eraser.postponeTime) > max(eraser.wipeDeadline, DefaultWipeDeadline)
+	isOverdue := !eraser.postponeTime.IsZero() && time.Since(eraser.postponeTime) > max(eraser.wipeDeadline/postponeShare, minPostponeTime)
 	mayPostpone := !isOverdue && eraser.machine.ClusterVersion() >= event.ClusterVersionErasedDeletions
 
 	scope := fsm.AllRows
@@ -145,11 +152,8 @@ func (eraser *Eraser) purgeRows(ctx context.Context, s *sweep) (err error) {
 	}
 
 	isPostponed := s.postponesDeletedRows || errors.Is(err, errErasureFirst)
-	switch {
-	case isPostponed && eraser.postponeTime.IsZero():
+	if isPostponed && eraser.postponeTime.IsZero() {
 		eraser.postponeTime = time.Now()
-	case !isPostponed && err == nil:
-		eraser.postponeTime = time.Time{}
 	}
 	return err
 }

@@ -26,6 +26,7 @@ func startUnpurged(t *testing.T) *unpurgedNode {
 	w := &unpurgedNode{Node: nodetest.Start(t, "n1", nodetest.OnFiles)}
 	w.Parts().Eraser.Close()
 	w.eraser = w.Parts().Eraser.ByHand()
+	w.eraser.SetWipeDeadline(removal.DefaultWipeDeadline)
 	w.Define("names", nodetest.Names)
 	w.Name("Deleta", "customer:7", 1)
 	w.Name("Expira", "customer:8", slices.Repeat([]int{2}, fold.KeepEvents+1)...)
@@ -134,7 +135,7 @@ func TestErase_PostponesOnlyUnrelatedRows(t *testing.T) {
 	nodetest.ExpectNowhere(t, w.Options.Dir, "Deleta")
 }
 
-// Uninterrupted erasures delay deleted rows only until the deadline.
+// Uninterrupted erasures delay deleted rows only for a part of the deadline.
 func TestErase_IncludesOverdueRows(t *testing.T) {
 	t.Parallel()
 	w := startUnpurged(t)

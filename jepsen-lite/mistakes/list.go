@@ -158,7 +158,7 @@ var all = []Mistake{
 		new: `if !WRONG { OLD }`,
 	}}},
 	{"kept-bytes", "the data of deleted events stay in the log's files", []patch{{
-		old: `return s.RemovedPayloads(ctx, event.StreamDeletions, img.reclaimedPosition()`,
+		old: `after := img.reclaimedPosition()`,
 		new: `if WRONG { return nil, nil }; OLD`,
 	}}},
 	{"first-type", "the result of a workflow's wait is looked up only by its first event type", []patch{{
