@@ -39,7 +39,7 @@ type TimersOutlined struct {
 // TimerOutline shows whose timer it is, and which requests repeat it.
 type TimerOutline struct {
 	Position uint64 `json:"position"` // position of the timer's TimerSet event
-	Outline  []byte `json:"outline"`  // the stream, type and tags of each event of the copy, encoded by EncodeCommand
+	Outline  []byte `json:"outline"`  // the stream and the type of each event of the copy, encoded by EncodeCommand
 }
 
 // IsAttachedTimer reports whether e sets or cancels a timer atomically with the next client append in the log.

@@ -109,6 +109,8 @@ func (s *Storage) unreclaimedPayloads(ctx context.Context, img *image, through u
 //   - The last segment. A snapshot has its hash, so it must not change after the snapshot that follows WipeSegments.
 //   - A segment with an erased payload. The node uploads it, which must not return deleted payloads to the archive.
 //   - Any segment, if an earlier release may have planned an erasure. Its plan omits the events that a deletion permits wiping.
+//
+// It also indexes the timers, because every wipe of deleted payloads follows a call of it.
 func (s *Storage) urgentDeletedPayloads(ctx context.Context, img *image, through uint64) (urgent *positions.Set, err error) {
 	deleted, err := s.unreclaimedPayloads(ctx, img, through)
 	if err != nil || deleted.Len() == 0 {
@@ -121,6 +123,10 @@ func (s *Storage) urgentDeletedPayloads(ctx context.Context, img *image, through
 
 	v := s.core.View(0)
 	defer v.Close()
+	// Only its copy has the tags by which a later erasure finds a timer. A corrupt segment must not delay the wipe.
+	if err := v.IndexTimers(ctx); err != nil && !errors.As(err, new(*eventlog.CorruptError)) {
+		return nil, err
+	}
 	mayOmitAny, err := v.mayHaveOlderErasure(ctx, img.sweptPosition())
 	if err != nil {
 		return nil, err

@@ -384,7 +384,7 @@ func (x *timerIndex) pruneTypes(count int) error {
 // addNames indexes a timer-append event.
 func (x *timerIndex) addNames(e *event.Event) error {
 	timer := e.Position - 1
-	if e.Erased && !x.v.isTimerGone(timer) { // a deletion has hidden it, but an erasure must still find it on disk
+	if e.Erased && !x.v.Erasures.Erased(e.Position) { // a deletion has hidden it, but an erasure must still find it
 		stored, err := x.v.image.log.ReadStored(e.Position)
 		if err != nil {
 			return err
@@ -410,7 +410,7 @@ func (x *timerIndex) addNames(e *event.Event) error {
 	return nil
 }
 
-// addOutlines indexes the timers of a timers-outlined event, for which addNames may have come too late.
+// addOutlines indexes the timers of a timers-outlined event, for which addNames may have come too late. Outlines have no tags.
 func (x *timerIndex) addOutlines(e *event.Event) error {
 	body, err := bodyOf[event.TimersOutlined](e)
 	if err != nil {
@@ -423,9 +423,6 @@ func (x *timerIndex) addOutlines(e *event.Event) error {
 		}
 		for _, scheduled := range outline.Append.Events {
 			x.put(timerNamePrefix(timerWipedKind, scheduled.Stream), t.Position)
-			for _, tag := range scheduled.Tags {
-				x.put(timerNamePrefix(timerTagKind, tag), t.Position)
-			}
 		}
 	}
 	return nil

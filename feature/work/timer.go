@@ -120,13 +120,12 @@ func TimerAt(v *fsm.View, position uint64) (Timer, error) {
 }
 
 // Deletion returns the entry with which a deletion removes the payloads of t, and the outline that remains. t must have ended,
-// and have its Append. The outline is permanent, so it keeps only names: the streams and types, on which permissions
-// depend, and the tags, by which an erasure finds the timer.
+// and have its Append. The outline is permanent, so it keeps only the streams and types, on which permissions depend.
 func (t *Timer) Deletion() (event.DeletedTimer, event.TimerOutline) {
 	outline := event.Command{Kind: event.KindAppend}
 	for i := range t.Append.Events {
 		e := &t.Append.Events[i]
-		outline.Append.Events = append(outline.Append.Events, event.Event{Stream: e.Stream, Type: e.Type, Tags: e.Tags})
+		outline.Append.Events = append(outline.Append.Events, event.Event{Stream: e.Stream, Type: e.Type})
 	}
 	deleted := event.DeletedTimer{Position: t.Position}
 	if t.Unexpected { // the text for a failed condition quotes no payload
