@@ -133,10 +133,14 @@ func (eraser *Eraser) permitDeletionWipes(ctx context.Context, permittedPosition
 	return nil
 }
 
-// reduceExtracts runs one step of the ExtractReducer.
+// reduceExtracts runs one step of the ExtractReducer, unless this node has yet to wipe an erasure. Each step may append an
+// erasure of extracts, which delays the permit of all earlier erasures (ErasurePermitCommands) or restarts their sweep.
 func (eraser *Eraser) reduceExtracts(ctx context.Context) error {
+	if eraser.machine.Erasures().NewestPosition() > eraser.finishedPosition() {
+		return nil
+	}
 	propose := func(commands []event.Command) error { return eraser.propose(ctx, commands...) }
-	return eraser.deletionRound.reducer.Step(ctx, eraser.machine, eraser.stepTimeout(), propose)
+	return eraser.deletionRound.reducer.Step(ctx, eraser.machine, searchStepTimeout, propose)
 }
 
 // propose proposes commands sequentially, and treats a rejection as an error.

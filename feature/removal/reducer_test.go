@@ -45,6 +45,16 @@ func reduceExtracts(t Failer, l *Ledger, m *Node, r *removal.ExtractReducer) (co
 	return count
 }
 
+// expectRow waits until a row has the given state.
+func expectRow(t *testing.T, w *nodetest.Node, projection, key, want string) {
+	t.Helper()
+	eventually.True(t, "the row "+want, func() bool {
+		_, position := w.Machine().Applied()
+		s, err := rows.NewReader(w.Machine()).Row(t.Context(), projection, key, rows.Moment{}, position)
+		return err == nil && string(s.Row.State) == want
+	})
+}
+
 // The fields that a truncation has retained for a stream's row leave the disk with the whole stream. A total keeps its own, and
 // other streams keep theirs.
 func TestDelete_RemovesFieldsRetainedAtTruncation(t *testing.T) {
@@ -55,14 +65,6 @@ func TestDelete_RemovesFieldsRetainedAtTruncation(t *testing.T) {
 		if status := w.Ask(t, method, path, body, nil); status >= 300 {
 			t.Fatalf("%s %s: status %d", method, path, status)
 		}
-	}
-	expect := func(w *nodetest.Node, projection, key, want string) {
-		t.Helper()
-		eventually.True(t, "the row "+want, func() bool {
-			_, position := w.Machine().Applied()
-			s, err := rows.NewReader(w.Machine()).Row(t.Context(), projection, key, rows.Moment{}, position)
-			return err == nil && string(s.Row.State) == want
-		})
 	}
 	w.Define("callers", callerRows)
 	w.Define("minutes", minutesTotal)
@@ -87,8 +89,8 @@ func TestDelete_RemovesFieldsRetainedAtTruncation(t *testing.T) {
 
 	from, _ := w.Save()
 	past, _ := nodetest.RestoreTo(t, "n2", from, beforeDeletion)
-	expect(past, "minutes", "all", `{"n":24}`)
-	expect(past, "callers", "call-2", `{"email":"kept@xv.example"}`)
+	expectRow(t, past, "minutes", "all", `{"n":24}`)
+	expectRow(t, past, "callers", "call-2", `{"email":"kept@xv.example"}`)
 	files, from, err := backup.Open(t.Context(), from)
 	if err != nil {
 		t.Fatal(err)
@@ -108,8 +110,8 @@ func TestDelete_RemovesFieldsRetainedAtTruncation(t *testing.T) {
 	}
 	nodetest.WantWhole(t, w.Options.Dir)
 	w.Start()
-	expect(w, "minutes", "all", `{"n":24}`)
-	expect(w, "callers", "call-2", `{"email":"kept@xv.example"}`)
+	expectRow(t, w, "minutes", "all", `{"n":24}`)
+	expectRow(t, w, "callers", "call-2", `{"email":"kept@xv.example"}`)
 }
 
 // truncatedCall is a machine with one call, whose first event is truncated and has an extract for a row and a total.
@@ -191,4 +193,61 @@ func TestExtractReducer_Interrupted(t *testing.T) {
 	if count := reduceExtracts(t, c.l, c.m, new(removal.ExtractReducer)); count != 1 || c.m.Erasures().Count() != 1 {
 		t.Errorf("got %d commands and %d erased events, want only the erasure of the old batch", count, c.m.Erasures().Count())
 	}
+}
+
+// truncateCalls defines a row and a total for the calls, and truncates the first event of two of them.
+func truncateCalls(t *testing.T, w *nodetest.Node) {
+	t.Helper()
+	w.Define("callers", callerRows)
+	w.Define("minutes", minutesTotal)
+	for _, stream := range []string{"call-1", "call-2"} {
+		for _, body := range []string{`{"type":"Ended","data":{"minutes":12,"email":"` + stream + `@xv.example"}}`, `{"type":"Rated","data":{}}`} {
+			if status := w.Ask(t, "POST", "/v1/streams/"+stream+"/events", body, nil); status >= 300 {
+				t.Fatalf("append to %s: status %d", stream, status)
+			}
+		}
+		if status := w.Ask(t, "DELETE", "/v1/streams/"+stream+"?before=2", "", nil); status >= 300 {
+			t.Fatalf("truncate %s: status %d", stream, status)
+		}
+	}
+}
+
+// permitDeletions stores the extracts of all deletions and permits their wipe, on a node without background removal.
+func permitDeletions(t *testing.T, w *nodetest.Node, eraser *removal.Eraser) {
+	t.Helper()
+	found, err := removal.FindPermitCandidates(t.Context(), w.Machine(), 0, w.Machine().Deletions().NewestPosition(), time.Hour)
+	commands, extractErr := found.ExtractCommands()
+	permit, permitErr := found.PermitCommand()
+	if err := errors.Join(err, extractErr, permitErr); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range append(commands, permit) {
+		if err := eraser.Propose(t.Context(), c); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// No erasure gets its wipe permit before a later erasure of extracts, so a series of reductions would hold it back until their end.
+func TestExtractReducer_WaitsForErasures(t *testing.T) {
+	t.Parallel()
+	w := nodetest.Start(t, "n1", nodetest.OnFiles)
+	w.Parts().Eraser.Close()
+	eraser := w.Parts().Eraser.ByHand()
+	truncateCalls(t, w)
+	permitDeletions(t, w, eraser)
+	w.Delete("call-1")
+	permitDeletions(t, w, eraser)
+	w.Name("Secretia", "customer:9", 3)
+	erasure := w.Erase("customer:9")
+
+	isReduced := func() bool { return w.Machine().Erasures().NewestPosition() > erasure.Position }
+	eventually.True(t, "the reduction", func() bool {
+		wasGone := eraser.LocalProgress(erasure.Position).Gone
+		_ = eraser.Step(t.Context()) // the test checks the progress
+		if isReduced() && !wasGone {
+			t.Fatal("extracts were reduced before the erasure was complete")
+		}
+		return isReduced()
+	})
 }
