@@ -135,6 +135,27 @@ func (d *deletionHistory) findFinalDeletions() error {
 	return nil
 }
 
+// streamEnds returns, for each stream that the new log deletes as a whole, the position of its last such deletion in the backup.
+func (d *deletionHistory) streamEnds() map[string]uint64 {
+	ends := map[string]uint64{}
+	for position, deletion := range d.byPosition {
+		if position > d.restorePosition {
+			continue
+		}
+		for _, stream := range deletion.Streams {
+			if stream.Whole {
+				ends[stream.Stream] = max(ends[stream.Stream], position)
+			}
+		}
+	}
+	for stream, final := range d.finalDeletions {
+		if final.isWholeStream {
+			ends[stream] = final.position
+		}
+	}
+	return ends
+}
+
 // findTimerCopies sets d.timerCopies from the deletions that have a wipe permit, or that the new log must repeat.
 func (d *deletionHistory) findTimerCopies() error {
 	d.timerCopies = map[uint64]uint64{}
@@ -255,6 +276,8 @@ type UncoveredError struct {
 	Stream     string // one of the affected streams
 	// Unexplained indicates that no erasure or deletion in the backup accounts for the missing data.
 	Unexplained bool
+	// LacksExtract indicates that the events were deleted, and that the fields retained of them were wiped from the backup later.
+	LacksExtract bool
 	// WipedBy is the ID of another log that erased data in this archive, and whose erasure events are unavailable or
 	// ignored. If it is set, Projection is empty.
 	WipedBy string
@@ -264,6 +287,10 @@ func (e *UncoveredError) Error() string {
 	if e.WipedBy != "" {
 		return fmt.Sprintf("the archive lacks the data of events of stream %s, because log %s has erased it there. "+
 			"That log's archive is gone, or it may be a copy. If it is not, give its erasures with --erasures", e.Stream, e.WipedBy)
+	}
+	if e.LacksExtract {
+		return fmt.Sprintf("projection %s needs the fields that were retained of deleted events of stream %s. A later erasure or deletion "+
+			"has removed those fields from the backup, so its rows cannot be rebuilt", e.Projection, e.Stream)
 	}
 	if e.Unexplained {
 		return fmt.Sprintf("the backup lacks the data of events of stream %s, which projection %s needs, and has no record of their removal. "+

@@ -52,6 +52,7 @@ func (r *restore) loadRemovals(ctx context.Context) error {
 		}
 	}
 
+	r.ownErasures = r.knownErasures
 	if r.deletionHistory, err = readDeletions(others, r.restorePosition); err != nil {
 		return err
 	}
@@ -139,13 +140,17 @@ var ErrUnnamedErasures = errors.New("the log must be given")
 // appendErasures appends erasure events for the payloads that the restore omitted or found missing, so that the new log
 // explains their absence. A payload needs no new event if the restored events already contain both its erasure and the
 // leader's permit to wipe it.
-func (c *copying) appendErasures(history event.History) error {
+func (c *copying) appendErasures() error {
 	permittedPosition, _ := c.restoredErasures.LastPermit()
 	needsNoEvent := func(position uint64) bool {
 		return position > c.restorePosition || c.restoredErasures.ErasedBy(position, permittedPosition)
 	}
 	positions := slices.DeleteFunc(c.knownErasures.Positions(), needsNoEvent)
-	positions = append(positions, c.extraErasedPositions...)
+	return c.appendErasure(append(positions, c.extraErasedPositions...))
+}
+
+// appendErasure appends an erasure of payloads that the new log lacks.
+func (c *copying) appendErasure(positions []uint64) error {
 	if len(positions) == 0 {
 		return nil
 	}
@@ -153,6 +158,7 @@ func (c *copying) appendErasures(history event.History) error {
 	if err := c.raiseClusterVersion(event.ClusterVersionErasure); err != nil {
 		return err
 	}
+	history := c.newHistory
 	if c.clusterVersion < event.ClusterVersionNamedErasures {
 		history = event.History{}
 	}

@@ -11,7 +11,7 @@ import (
 	"cairn/feature/archive"
 )
 
-// readKin collects the erasures and token revocations that related logs in the same location recorded after they
+// readKin collects the erasures, extracts and token revocations that related logs in the same location recorded after they
 // diverged from the log being restored.
 func (r *restore) readKin(ctx context.Context) error {
 	if r.survey == nil {
@@ -33,6 +33,7 @@ func (r *restore) readKin(ctx context.Context) error {
 		logs = slices.Concat(logs, kin.Ancestors)
 	}
 
+	r.laterExtracts = map[uint64]event.Extract{}
 	later := map[*archive.Summary]revocations{}
 	for i, l := range logs {
 		common := r.survey.Common(r.chosen, l)
@@ -52,6 +53,9 @@ func (r *restore) readKin(ctx context.Context) error {
 				}
 				if event.IsErasure(e) && isLater {
 					return r.noteErased(ownCopy(e), common)
+				}
+				if event.IsExtraction(e) && isLater {
+					return r.noteExtracts(e, common)
 				}
 				return nil
 			})
@@ -74,11 +78,27 @@ func (r *restore) readKin(ctx context.Context) error {
 	return nil
 }
 
+// noteExtracts records the extracts that a successor of the backup's log has stored for the events up to position common.
+func (r *restore) noteExtracts(e *event.Event, common uint64) error {
+	extracts, err := event.DecodeExtraction(e)
+	for _, x := range extracts {
+		if x.Position <= common {
+			r.laterExtracts[x.Position] = x
+		}
+	}
+	return err
+}
+
 // noteErased records an erasure made in a successor of the backup's log. It applies only up to common, the last position that both share.
 func (r *restore) noteErased(e event.Event, common uint64) error {
 	body, err := event.DecodeErasure(&e)
 	if err != nil {
 		return err
+	}
+	for _, position := range body.Reduced {
+		if !r.laterExtracts[position].Described { // rules would take a removed field for one that the event never had
+			delete(r.laterExtracts, position)
+		}
 	}
 	body.Positions = slices.DeleteFunc(body.Positions, func(p uint64) bool { return p > common })
 	if len(body.Positions) == 0 {

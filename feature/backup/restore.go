@@ -146,6 +146,8 @@ type restore struct {
 	wiped       *positions.Set // positions whose payloads are absent from the copied segment files
 	lent        *lentFS        // overlay file system used by Check; nil in a real restore
 
+	laterExtracts map[uint64]event.Extract // extracts that later logs have stored for shared events, by their positions
+
 	laterErasures   []event.Event     // erasures from later logs, limited to the positions shared with the backup
 	revoked         revocations       // token revocations after the restore point
 	bannedElsewhere []event.UserAdded // users that later logs both added and revoked
@@ -158,6 +160,7 @@ type restore struct {
 	history                                                    event.History     // ID and ancestors of the backup's log
 	historyLost                                                bool              // corruption hides where the backup's log diverged from its ancestors
 	knownErasures                                              *removed.Erasures // all known erasures
+	ownErasures                                                *removed.Erasures // erasures in the backup's log
 	restoredErasures                                           *removed.Erasures // erasures in the restored events
 	erasuresStreamVersion                                      uint64            // version of stream '$erasures' in the restored events
 	deletionHistory                                            *deletionHistory

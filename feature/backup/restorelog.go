@@ -81,9 +81,10 @@ func (r *restore) copyEvents(ctx context.Context, to *eventlog.Log) error {
 // versions of the system streams, because the restore appends its own events to them afterwards.
 type copying struct {
 	*restore
-	to       *eventlog.Log
-	frame    eventlog.FrameBuilder
-	lastTime int64 // time of the last event written
+	to         *eventlog.Log
+	frame      eventlog.FrameBuilder
+	lastTime   int64         // time of the last event written
+	newHistory event.History // ID and ancestors of the new log; finish sets it
 	// extraErasedPositions lists additional positions to mark as erased: events whose payloads are missing although projections need them, and events that
 	// contain fields copied from erased events.
 	extraErasedPositions []uint64
@@ -145,7 +146,7 @@ func (c *copying) event(frame *eventlog.Frame, record *eventlog.DumpedRecord) er
 			}
 		}
 		c.extractsStreamVersion = e.Version
-		c.lacksExtracts = c.lacksExtracts || erased
+		c.lacksExtracts = c.lacksExtracts || erased || e.Erased
 	}
 
 	gone := false
@@ -212,15 +213,15 @@ func (c *copying) finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	history := event.History{Log: c.id, Ancestors: ancestors}
+	c.newHistory = event.History{Log: c.id, Ancestors: ancestors}
 
 	if err := c.appendRevocations(); err != nil {
 		return err
 	}
-	if err := c.appendDeletions(history); err != nil {
+	if err := c.appendDeletions(c.newHistory); err != nil {
 		return err
 	}
-	return c.appendErasures(history)
+	return c.appendErasures()
 }
 
 // checkRemoved rejects r.NodeID if e permanently removed that node from the cluster, because the node would not start.

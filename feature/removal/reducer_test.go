@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"cairn/event"
+	"cairn/feature/archive"
 	"cairn/feature/backup"
 	"cairn/feature/offline"
 	"cairn/feature/removal"
@@ -19,6 +20,7 @@ import (
 	"cairn/fsm/fold"
 	. "cairn/fsm/fsmtest"
 	"cairn/internal/testutil/eventually"
+	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )
 
@@ -250,4 +252,64 @@ func TestExtractReducer_WaitsForErasures(t *testing.T) {
 		}
 		return isReduced()
 	})
+}
+
+// A later log that erases a batch of extracts also removes it from the archive of its ancestor. A restore of the ancestor finds
+// the other extracts in the later log, and fails if they no longer suffice.
+func TestRestore_ExtractsErasedByLaterLog(t *testing.T) {
+	t.Parallel()
+	for _, isReduced := range []bool{false, true} {
+		t.Run(fmt.Sprint("reduced=", isReduced), func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			old := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); nodetest.Archiving(dir)(o) })
+			old.Parts().Eraser.Close()
+			truncateCalls(t, old)
+			permitDeletions(t, old, old.Parts().Eraser.ByHand()) // both extracts share a batch
+			old.AwaitArchive()
+			oldLog := old.Machine().LogID()
+			old.Stop()
+
+			later, _ := nodetest.Restore(t, "n2", dir)
+			later.Stop()
+			nodetest.Archiving(dir)(&later.Options)
+			later.Start()
+			later.AwaitArchive()
+			if _, err := archive.AdoptPlace(t.Context(), filepath.Join(dir, later.Machine().LogID())); err != nil {
+				t.Fatal(err)
+			}
+			if isReduced {
+				later.Delete("call-1")
+			} else if status := later.Ask(t, "POST", "/v1/erasures", `{"stream":"call-1","reason":"request 1"}`, nil); status >= 300 {
+				t.Fatalf("erase: status %d", status)
+			}
+			eventually.True(t, "the erasure of the batch in both archives", func() bool {
+				position, _ := later.Machine().Erasures().LastPermit()
+				return position > 0 && later.Parts().Eraser.LocalProgress(position).Phase == "complete"
+			})
+			later.AwaitArchive()
+			later.Stop()
+
+			o := backup.RestoreOptions{FS: vfs.Default, Data: filepath.Join(t.TempDir(), "data"), NodeID: "n3", Raft: "127.0.0.1:7071", Now: time.Now}
+			if err := o.Find(t.Context(), dir, oldLog); err != nil {
+				t.Fatal(err)
+			}
+			made, err := backup.Restore(t.Context(), o)
+			if isReduced {
+				if uncovered, ok := errors.AsType[*backup.UncoveredError](err); !ok || uncovered.Projection != "callers" {
+					t.Fatalf("restore with a row that read the removed field = %v, want an error that names its projection", err)
+				}
+				o.WithoutLost = true
+				if made, err = backup.Restore(t.Context(), o); err == nil && made.Lost != 1 {
+					t.Errorf("%d events are reported as lost, want 1", made.Lost)
+				}
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			w := nodetest.Start(t, "n3", func(options *node.Options) { options.Dir, options.Stores = o.Data, nil })
+			expectRow(t, w, "minutes", "all", `{"n":12}`)
+			expectRow(t, w, "callers", "call-2", `{"email":"call-2@xv.example"}`)
+		})
+	}
 }

@@ -264,9 +264,7 @@ func DroppedExtracts(r removed.Removals, e *event.Event) (pairs []index.Pair) {
 // means that e's stream, and with it the stream's rows, was fully deleted.
 func UncoveredProjection(then, later *projection.Catalog, e *event.Event, ended bool) string {
 	for _, g := range then.Generations() {
-		rowEnded := g.ByStream() && ended
-		included := g.Matches(e) && !g.Unseen.Has(e.Position) && !rowEnded
-		if !included || ChangesNoRow(g, e.Type) && then.Types().Current(e.Type) == e.Type {
+		if !dependsOn(then, g, e, ended) {
 			continue
 		}
 		coversEvent := func(candidate *projection.Generation) bool {
@@ -282,4 +280,29 @@ func UncoveredProjection(then, later *projection.Catalog, e *event.Event, ended 
 		}
 	}
 	return ""
+}
+
+// ProjectionNeedingMore is like UncoveredProjection for an extract x whose catalog is unknown. x is nil if e has no extract.
+func ProjectionNeedingMore(c *projection.Catalog, e *event.Event, x *event.Extract, ended bool) string {
+	for _, g := range c.Generations() {
+		if !dependsOn(c, g, e, ended) || x == nil && AppliesWithoutExtract(g, e.Type) {
+			continue
+		}
+		fromExtract := g.FromExtract(e, x)
+		if fromExtract.Erased {
+			return g.Name
+		}
+		if _, err := c.Upcast(g, fromExtract); err != nil {
+			return g.Name
+		}
+	}
+	return ""
+}
+
+// dependsOn reports whether the rows of g may reflect the deleted event e. ended is as for UncoveredProjection.
+func dependsOn(c *projection.Catalog, g *projection.Generation, e *event.Event, ended bool) bool {
+	rowEnded := g.ByStream() && ended
+	included := g.Matches(e) && !g.Unseen.Has(e.Position) && !rowEnded
+	hasNoRule := ChangesNoRow(g, e.Type) && c.Types().Current(e.Type) == e.Type
+	return included && !hasNoRule
 }

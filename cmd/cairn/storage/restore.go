@@ -187,7 +187,7 @@ func restore(ctx context.Context, a *cli.App, o backup.RestoreOptions, log strin
 	if errors.Is(err, backup.ErrUnnamedErasures) {
 		return fmt.Errorf("%w with --erasures-log; 'cairn cluster' shows the id of a cluster's log", err)
 	}
-	if uncovered, ok := errors.AsType[*backup.UncoveredError](err); ok && uncovered.WipedBy != "" {
+	if uncovered, ok := errors.AsType[*backup.UncoveredError](err); ok && (uncovered.WipedBy != "" || uncovered.LacksExtract) {
 		return fmt.Errorf("%w, or continue without that data: --without-lost", err)
 	} else if ok {
 		return fmt.Errorf("%w: restore to a later point, or use --without-lost if rows may lack these events", err)
