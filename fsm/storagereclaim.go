@@ -127,6 +127,9 @@ func (s *Storage) urgentDeletedPayloads(ctx context.Context, img *image, through
 	if err := v.IndexTimers(ctx); err != nil && !errors.As(err, new(*eventlog.CorruptError)) {
 		return nil, err
 	}
+	if err := img.index.SyncRows(); err != nil { // after a crash, the node could not index the wiped copies again
+		return nil, err
+	}
 	mayOmitAny, err := v.mayHaveOlderErasure(ctx, img.sweptPosition())
 	if err != nil {
 		return nil, err

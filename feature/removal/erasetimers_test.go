@@ -13,6 +13,7 @@ import (
 	"cairn/event"
 	"cairn/feature/removal"
 	"cairn/feature/work"
+	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
 	"cairn/internal/testutil/crashfs"
 )
@@ -114,4 +115,62 @@ func TestTimers_IndexAfterRecovery(t *testing.T) {
 			t.Errorf("the prefix %s selects %v, %v, want %v", prefix, p.Positions, err, want)
 		}
 	}
+}
+
+// deleteUnfiredTimer cancels a timer with the tag person:7, and deletes its stream and its copy. It returns the copy's position.
+func deleteUnfiredTimer(t *testing.T, l *Ledger, m *Node) uint64 {
+	t.Helper()
+	accept := func(c event.Command, err error) event.Outcome {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		o := Decided(t, m, l.Add(c))
+		if !o.OK() {
+			t.Fatalf("outcome = %+v, want success", o)
+		}
+		return o
+	}
+	accept(Appended(One("mail-1", "Drafted")), nil)
+	scheduled := One("mail-1", "Sent", func(e *event.Event) { e.Tags = []string{"person:7"} })
+	timer := accept(work.TimerCommand(&scheduled, "", event.TimerSet{Due: int64(time.Hour)})).First
+	accept(work.EndTimerCommand(timer, event.TimerCancelled, ""))
+	Deleted(t, l, m, removal.DeleteTarget{Stream: "mail-1"})
+	deletion, err := removal.PlanTimerDeletion(t.Context(), m.Machine)
+	if deletion == nil {
+		t.Fatalf("got no deletion of the timer's copy, and the error %v", err)
+	}
+	accept(*deletion, err)
+	return timer + 1
+}
+
+// expectErasedTimer checks that an erasure of the tag person:7 selects the timer's copy at a position.
+func expectErasedTimer(t *testing.T, m fsm.Reader, position uint64) {
+	t.Helper()
+	plan, err := removal.NewPlanner(m, nil).PlanErasure(t.Context(), removal.EraseTarget{Tags: []string{"person:7"}})
+	if want := []uint64{position}; err != nil || !slices.Equal(plan.Positions, want) {
+		t.Errorf("the erasure selects %v, %v, want %v", plan.Positions, err, want)
+	}
+}
+
+// A follower indexes a timer only just before it wipes the copy, after which it cannot read the tags again.
+func TestTimers_TagsSurviveCrashAfterWipe(t *testing.T) {
+	leader, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
+	defer leader.Close()
+	Outcomes(t, leader, l.Logs)
+	position := deleteUnfiredTimer(t, l, leader)
+	PermitDeletionWipes(t, l, leader, func() {})
+
+	files := crashfs.New()
+	follower := &clockwork{t: t, fs: files, m: OpenMachine(t, files, nil)}
+	Outcomes(t, follower.m, l.Logs)
+	follower.restart() // takes a savepoint
+	defer follower.m.Close()
+	through, _ := follower.m.Storage().WipeTarget()
+	if err := WipeSegments(follower.m.Storage(), through); err != nil {
+		t.Fatal(err)
+	}
+	restarted := OpenMachine(t, files.CrashClone(vfs.CrashCloneCfg{}), nil)
+	defer restarted.Close()
+	expectErasedTimer(t, restarted.Machine, position)
 }

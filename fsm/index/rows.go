@@ -130,6 +130,23 @@ func (x *Index) WriteRows(pairs []Pair) error {
 	})
 }
 
+// SyncRows makes the earlier calls of WriteRows and DropRows durable, without a Commit.
+func (x *Index) SyncRows() error {
+	x.open.RLock()
+	defer x.open.RUnlock()
+	if x.isClosed() {
+		return ErrClosed
+	}
+	err := x.store.failed()
+	if err == nil {
+		err = x.store.guard(func() error { return dbOf(&x.store).LogData(nil, pebble.Sync) })
+	}
+	if err != nil {
+		return fmt.Errorf("index: sync rows: %w", err)
+	}
+	return nil
+}
+
 // DropRows deletes every stored row whose key has the prefix, with the same durability as WriteRows. Rows in the
 // in-memory overlays are unaffected and are still committed.
 func (x *Index) DropRows(prefix []byte) error {
