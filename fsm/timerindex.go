@@ -77,12 +77,10 @@ func (v *View) Timers(ctx context.Context, s TimerSelection) ([]uint64, error) {
 	return v.selectTimers(ctx, s, []byte{timerStreamKind}, func(timer uint64) bool { return !v.isTimerGone(timer) })
 }
 
-// WipeableTimers is like Timers for the timers whose appends may have been overwritten after a deletion, but are not erased.
-// Archives and backups may still have those.
-func (v *View) WipeableTimers(ctx context.Context, s TimerSelection) ([]uint64, error) {
-	return v.selectTimers(ctx, s, []byte{timerStreamKind, timerWipedKind}, func(timer uint64) bool {
-		return v.Deletions.IsWipeable(timer+1) && !v.Erasures.Erased(timer+1)
-	})
+// UnerasedTimers is like Timers, but includes the timers whose appends may have been overwritten after a deletion. Archives and
+// backups may still have those.
+func (v *View) UnerasedTimers(ctx context.Context, s TimerSelection) ([]uint64, error) {
+	return v.selectTimers(ctx, s, []byte{timerStreamKind, timerWipedKind}, func(timer uint64) bool { return !v.Erasures.Erased(timer + 1) })
 }
 
 func (v *View) selectTimers(ctx context.Context, s TimerSelection, streamKinds []byte, accept func(timer uint64) bool) (timers []uint64, err error) {

@@ -36,7 +36,7 @@ func (builder *erasePlanBuilder) addTimers(ctx context.Context, v *fsm.View, pla
 	if err = cmp.Or(err, noteErr); err != nil {
 		return err
 	}
-	if err := builder.addWipeableTimers(ctx, v); err != nil {
+	if err := builder.addUnreadableTimers(ctx, v); err != nil {
 		return err
 	}
 
@@ -59,18 +59,16 @@ func (builder *erasePlanBuilder) addTimers(ctx context.Context, v *fsm.View, pla
 	return nil
 }
 
-// addWipeableTimers adds the selected scheduled appends that a deletion permits wiping, because archives and backups may still have them.
-func (builder *erasePlanBuilder) addWipeableTimers(ctx context.Context, v *fsm.View) error {
-	if !v.Deletions.AnyWipeable() {
-		return nil
-	}
+// addUnreadableTimers adds the selected scheduled appends that eachTimer has skipped because of a deletion, even one that was
+// permitted after v was opened. Archives and backups may still have them.
+func (builder *erasePlanBuilder) addUnreadableTimers(ctx context.Context, v *fsm.View) error {
 	target := &builder.expandedTarget
-	timers, err := v.WipeableTimers(ctx, target.timers())
+	timers, err := v.UnerasedTimers(ctx, target.timers())
 	if err != nil {
 		return err
 	}
 	for _, timer := range timers {
-		if !target.isWithinBounds(timer + 1) {
+		if !target.isWithinBounds(timer+1) || builder.isSelected(timer+1) {
 			continue
 		}
 		scheduled, err := v.Event(timer + 1)

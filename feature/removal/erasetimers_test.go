@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"sync"
 	"testing"
 	"time"
 
@@ -173,4 +174,31 @@ func TestTimers_TagsSurviveCrashAfterWipe(t *testing.T) {
 	restarted := OpenMachine(t, files.CrashClone(vfs.CrashCloneCfg{}), nil)
 	defer restarted.Close()
 	expectErasedTimer(t, restarted.Machine, position)
+}
+
+// overtakenReader calls overtake after it has opened its first view.
+type overtakenReader struct {
+	fsm.Reader
+	overtake func()
+}
+
+func (r overtakenReader) View(position uint64) *fsm.View {
+	defer r.overtake()
+	return r.Reader.View(position)
+}
+
+// The archive keeps a deleted timer for longer than the node, so a plan selects it even if the node wipes it meanwhile.
+func TestTimers_WipedDuringPlan(t *testing.T) {
+	m, l := OpenMachine(t, vfs.NewMem(), nil), NewLedger(t)
+	defer m.Close()
+	Outcomes(t, m, l.Logs)
+	position := deleteUnfiredTimer(t, l, m)
+	wipe := sync.OnceFunc(func() {
+		PermitDeletionWipes(t, l, m, func() {})
+		through, _ := m.Storage().WipeTarget()
+		if err := WipeSegments(m.Storage(), through); err != nil {
+			t.Fatal(err)
+		}
+	})
+	expectErasedTimer(t, overtakenReader{m.Machine, wipe}, position)
 }
