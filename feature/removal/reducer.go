@@ -74,16 +74,16 @@ func (r *ExtractReducer) Step(ctx context.Context, m fsm.Reader, timeLimit time.
 	return nil
 }
 
-// rewind moves examinedPosition before the first event of each truncated stream whose whole deletion has a new wipe permit.
+// rewind moves examinedPosition before the first event of each truncated stream whose removal a new wipe permit may complete.
 func (r *ExtractReducer) rewind(ctx context.Context, v *fsm.View) error {
 	rewindFor := func(deletion *event.StreamsDeleted) error {
 		for i := range deletion.Streams {
 			d := &deletion.Streams[i]
-			events, err := d.Events()
+			isLast, err := completesTruncatedStream(v, d)
 			if err != nil {
 				return err
 			}
-			if !d.Whole || d.Through == uint64(len(events)) {
+			if !isLast {
 				continue
 			}
 			first, _, err := v.Index().PositionOf(d.Stream, 1)
@@ -106,6 +106,17 @@ func (r *ExtractReducer) rewind(ctx context.Context, v *fsm.View) error {
 	}
 	r.permitPosition = v.Deletions.LastPermitPosition()
 	return nil
+}
+
+// completesTruncatedStream reports whether the wipe permit of d may be the last that a truncated and then deleted stream needs.
+// Permits are not ordered, so that of a truncation can follow that of the whole deletion.
+func completesTruncatedStream(v *fsm.View, d *event.DeletedStream) (bool, error) {
+	if d.Whole {
+		events, err := d.Events()
+		return d.Through > uint64(len(events)), err
+	}
+	next, found, err := v.Index().PositionOf(d.Stream, d.Through+1)
+	return found && v.Deletions.IsWipeable(next), err
 }
 
 // reduction collects the result of one step.

@@ -197,6 +197,32 @@ func TestExtractReducer_Interrupted(t *testing.T) {
 	}
 }
 
+// A projection can hold back the wipe permit of a truncation until after that of the whole deletion.
+func TestExtractReducer_TruncationPermittedLast(t *testing.T) {
+	c := newTruncatedCall(t, `{"minutes":12,"email":"zq@xv.example"}`, func(l *Ledger, m *Node) {
+		Decided(t, m, l.Add(Appended(One("call-1", "Rated"))))
+	})
+	Deleted(t, c.l, c.m, removal.DeleteTarget{Stream: "call-1", BeforeVersion: 3})
+	_, truncation := c.m.Applied()
+	Deleted(t, c.l, c.m, removal.DeleteTarget{Stream: "call-1"})
+	_, deletion := c.m.Applied()
+
+	var r removal.ExtractReducer
+	for _, position := range []uint64{deletion, truncation} {
+		permit, err := (&removal.PermitCandidates{Positions: []uint64{position}, AsOfPosition: deletion}).PermitCommand()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if o := Decided(t, c.m, c.l.Add(permit)); !o.OK() {
+			t.Fatalf("permit for position %d: %+v", position, o)
+		}
+		reduceExtracts(t, c.l, c.m, &r)
+	}
+	if got := c.extract(t); strings.Contains(got, "zq@") || !strings.Contains(got, `"minutes":12`) {
+		t.Errorf("extract = %q, want the minutes, but not the address", got)
+	}
+}
+
 // truncateCalls defines a row and a total for the calls, and truncates the first event of two of them.
 func truncateCalls(t *testing.T, w *nodetest.Node) {
 	t.Helper()
