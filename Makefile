@@ -141,7 +141,7 @@ generate: ## regenerate openapi.json, docs/reference.md, docs/watch.md, docs/spe
 	go test -vet=off -ldflags=-s ./httpapi -run '^TestOpenAPI_Made$$' -write-openapi
 	go test -vet=off -ldflags=-s ./cmd/cairn/fileschemas -run '^TestReference' -write-reference
 	go test -vet=off -ldflags=-s ./cmd/cairn -run '^TestReference' -write-reference
-	go run ./bench/picture <bench/README.md >docs/speed.new && mv docs/speed.new docs/speed.svg
+	go run ./bench/picture <README.md >docs/speed.new && mv docs/speed.new docs/speed.svg
 	cd clients/python && python3 make_types.py ../../httpapi/openapi.json >types.new && mv types.new cairn_events/types.py
 	cd clients/typescript && { [ -d node_modules ] || npm ci --no-audit --no-fund; } && npm run types && rm -rf dist && npm run build
 

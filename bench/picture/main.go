@@ -1,6 +1,6 @@
-// Picture charts Cairn against Postgres, etcd and JetStream. It reads the tables that bench/peers prints, and writes an SVG.
+// Picture draws the table of rates in the README as a bar chart, and writes that as an SVG.
 //
-//	go run ./bench/picture <bench/README.md >docs/speed.svg
+//	go run ./bench/picture <README.md >docs/speed.svg
 package main
 
 import (
@@ -21,10 +21,10 @@ func run(in io.Reader, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	panels, err := readPanels(string(text))
+	jobs, err := readJobs(string(text))
 	if err != nil {
 		return err
 	}
-	_, err = io.WriteString(out, draw(panels))
+	_, err = io.WriteString(out, draw(jobs))
 	return err
 }
