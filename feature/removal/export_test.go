@@ -36,6 +36,8 @@ func (eraser *Eraser) OnPace(f func()) { eraser.reclaimer.cluster = pacedCluster
 
 func (eraser *Eraser) SetWipeDeadline(deadline time.Duration) { eraser.wipeDeadline = deadline }
 
+var ErrErasureFirst = errErasureFirst
+
 // PostponeSince pretends that erasures have delayed the rows of deleted streams since the given time.
 func (eraser *Eraser) PostponeSince(since time.Time) { eraser.postponeTime = since }
 

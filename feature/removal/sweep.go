@@ -132,8 +132,7 @@ var (
 // sweep with an erasure postpones those, and a sweep without one stops as soon as an erasure can proceed.
 func (eraser *Eraser) purgeRows(ctx context.Context, s *sweep) (err error) {
 	storage := eraser.machine.Storage()
-	erasedPosition, _ := eraser.machine.Erasures().LastPermit()
-	hasErasure := min(erasedPosition, s.permittedPosition) > max(s.locallyWipedPosition, storage.SweptPosition())
+	hasErasure := eraser.hasErasureBetween(max(s.locallyWipedPosition, storage.SweptPosition()), s.permittedPosition)
 	// Uninterrupted erasures must not keep deleted rows on disk forever.
 	isOverdue := !eraser.postponeTime.IsZero() && time.Since(eraser.postponeTime) > max(eraser.wipeDeadline/postponeShare, minPostponeTime)
 	mayPostpone := !isOverdue && eraser.machine.ClusterVersion() >= event.ClusterVersionErasedDeletions
@@ -156,6 +155,14 @@ func (eraser *Eraser) purgeRows(ctx context.Context, s *sweep) (err error) {
 		eraser.postponeTime = time.Now()
 	}
 	return err
+}
+
+// hasErasureBetween reports whether the log has an erasure after one position and up to another.
+func (eraser *Eraser) hasErasureBetween(after, through uint64) bool {
+	for part := range eraser.machine.Erasures().PartsAfter(after) {
+		return part.Position <= through
+	}
+	return false
 }
 
 // hasErasureAfter reports whether an erasure is ready for its wipe permit, or has one for positions after the given one.

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"cairn/event"
 	"cairn/feature/removal"
 	"cairn/fsm/fold"
 	"cairn/internal/testutil/eventually"
@@ -88,14 +89,48 @@ func TestErase_OvertakesDeletedRows(t *testing.T) {
 	}
 }
 
-// sweepErasure runs the eraser until an erasure is complete, but not beyond.
-func (w *unpurgedNode) sweepErasure(tag string) {
+// An erasure can get its permit after a sweep for deletions has begun, and before that sweep reaches the rows.
+func TestErase_OvertakesSweepBeforeItsRows(t *testing.T) {
+	t.Parallel()
+	w := startUnpurged(t)
+	deletionPermit, savepoint := w.Machine().Storage().WipeTarget()
+	erasure := w.Erase("customer:9")
+	w.awaitPermitReadiness()
+	permit, err := event.SystemCommand(event.StreamErasures, event.TypeErasuresReleased, event.ErasuresReleased{Through: erasure.Position})
+	if err == nil {
+		err = w.eraser.Propose(t.Context(), permit)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	eventually.True(t, "the sweep for the deletions to give way", func() bool {
+		err := w.eraser.RemoveOwn(t.Context(), deletionPermit, savepoint)
+		if w.eraser.Purged() || w.eraser.RemovedLocally() >= deletionPermit {
+			t.Fatal("the sweep has gone on while the erasure was waiting")
+		}
+		return errors.Is(err, removal.ErrErasureFirst)
+	})
+	w.run()
+	w.AwaitRemoved()
+	for _, secret := range []string{"Secretia", "Deleta", "Expira"} {
+		nodetest.ExpectNowhere(t, w.Options.Dir, secret)
+	}
+}
+
+func (w *unpurgedNode) awaitPermitReadiness() {
 	w.T.Helper()
-	erasure := w.Erase(tag)
 	eventually.True(w.T, "the erasure to be ready for its permit", func() bool {
 		_, position := w.Machine().Storage().NextErasureToPermit()
 		return position > 0
 	})
+}
+
+// sweepErasure runs the eraser until an erasure is complete, but not beyond.
+func (w *unpurgedNode) sweepErasure(tag string) {
+	w.T.Helper()
+	erasure := w.Erase(tag)
+	w.awaitPermitReadiness()
 	ctx, cancel := context.WithCancel(w.T.Context())
 	defer cancel()
 	w.eraser.OnArchive(func(through uint64) {
