@@ -108,15 +108,14 @@ func (r *ExtractReducer) rewind(ctx context.Context, v *fsm.View) error {
 	return nil
 }
 
-// completesTruncatedStream reports whether the wipe permit of d may be the last that a truncated and then deleted stream needs.
-// Permits are not ordered, so that of a truncation can follow that of the whole deletion.
+// completesTruncatedStream reports whether d belongs to a stream that took several deletions to delete entirely, all of which
+// have their wipe permits. Permits are not ordered, so any of them can be the last.
 func completesTruncatedStream(v *fsm.View, d *event.DeletedStream) (bool, error) {
-	if d.Whole {
-		events, err := d.Events()
-		return d.Through > uint64(len(events)), err
-	}
-	next, found, err := v.Index().PositionOf(d.Stream, d.Through+1)
-	return found && v.Deletions.IsWipeable(next), err
+	events, decodeErr := d.Events()
+	last, _, indexErr := v.Index().PositionOf(d.Stream, d.Through)
+	end, err := wipedEnd(v, d.Stream)
+	isOnlyDeletion := d.Whole && d.Through == uint64(len(events)) && end == last
+	return end >= last && !isOnlyDeletion, cmp.Or(decodeErr, indexErr, err)
 }
 
 // reduction collects the result of one step.
@@ -180,8 +179,10 @@ func (r *reduction) reduce(x *event.Extract) error {
 	if err != nil {
 		return err
 	}
-	end, err := r.wipedEnd(e.Stream)
-	if err != nil || end < e.Position {
+	if _, isKnown := r.wipedEnds[e.Stream]; !isKnown {
+		r.wipedEnds[e.Stream], err = wipedEnd(r.view, e.Stream)
+	}
+	if err != nil || r.wipedEnds[e.Stream] < e.Position {
 		return err
 	}
 	dependents := slices.DeleteFunc(r.catalog.Generations(), func(g *projection.Generation) bool {
@@ -202,19 +203,15 @@ func (r *reduction) reduce(x *event.Extract) error {
 }
 
 // wipedEnd returns the last position at which a stream was deleted entirely with wipe permits for all its events, or 0.
-func (r *reduction) wipedEnd(stream string) (end uint64, err error) {
-	if end, ok := r.wipedEnds[stream]; ok {
-		return end, nil
-	}
-	deletions := r.view.Deletions
-	events := r.view.Index().Stream(stream, 0, false)
+func wipedEnd(v *fsm.View, stream string) (end uint64, err error) {
+	deletions := v.Deletions
+	events := v.Index().Stream(stream, 0, false)
 	defer events.Close()
 	for position, ok := events.Next(); ok && deletions.IsWipeable(position); position, ok = events.Next() {
 		if deletions.EndsStream(position) {
 			end = position
 		}
 	}
-	r.wipedEnds[stream] = end
 	return end, events.Err()
 }
 

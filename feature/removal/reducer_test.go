@@ -197,29 +197,60 @@ func TestExtractReducer_Interrupted(t *testing.T) {
 	}
 }
 
-// A projection can hold back the wipe permit of a truncation until after that of the whole deletion.
-func TestExtractReducer_TruncationPermittedLast(t *testing.T) {
-	c := newTruncatedCall(t, `{"minutes":12,"email":"zq@xv.example"}`, func(l *Ledger, m *Node) {
-		Decided(t, m, l.Add(Appended(One("call-1", "Rated"))))
-	})
-	Deleted(t, c.l, c.m, removal.DeleteTarget{Stream: "call-1", BeforeVersion: 3})
-	_, truncation := c.m.Applied()
-	Deleted(t, c.l, c.m, removal.DeleteTarget{Stream: "call-1"})
-	_, deletion := c.m.Applied()
+// A projection can hold back any wipe permit, so the permits of a stream's deletions arrive in any order. The reducer that has
+// followed them must leave nothing for a new one, which examines all extracts.
+func TestExtractReducer_AnyOrderOfPermits(t *testing.T) {
+	t.Parallel()
+	for _, order := range [][]int{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}} {
+		t.Run(fmt.Sprint(order), func(t *testing.T) {
+			c := newTruncatedCall(t, `{"minutes":1,"email":"kept@xv.example"}`, func(*Ledger, *Node) {})
+			var deletions []uint64
+			deleteCall := func(beforeVersion uint64) {
+				Deleted(t, c.l, c.m, removal.DeleteTarget{Stream: "call-2", BeforeVersion: beforeVersion})
+				_, position := c.m.Applied()
+				deletions = append(deletions, position)
+			}
+			Decided(t, c.m, c.l.Add(Appended(One("call-2", "Rated"))))
+			deleteCall(0)
+			ended := One("call-2", "Ended", func(e *event.Event) { e.Data = []byte(`{"minutes":12,"email":"zq@xv.example"}`) })
+			c.position = Decided(t, c.m, c.l.Add(Appended(ended))).First
+			Decided(t, c.m, c.l.Add(Appended(One("call-2", "Rated"))))
+			deleteCall(3)
+			found, err := removal.FindPermitCandidates(t.Context(), c.m.Machine, 0, deletions[1], time.Hour)
+			if err != nil {
+				t.Fatal(err)
+			}
+			extractCommands, err := found.ExtractCommands()
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, command := range extractCommands {
+				Decided(t, c.m, c.l.Add(command))
+			}
+			if got := c.extract(t); !strings.Contains(got, "zq@") {
+				t.Fatalf("extract after the truncation = %q, want the address", got)
+			}
+			deleteCall(0)
 
-	var r removal.ExtractReducer
-	for _, position := range []uint64{deletion, truncation} {
-		permit, err := (&removal.PermitCandidates{Positions: []uint64{position}, AsOfPosition: deletion}).PermitCommand()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if o := Decided(t, c.m, c.l.Add(permit)); !o.OK() {
-			t.Fatalf("permit for position %d: %+v", position, o)
-		}
-		reduceExtracts(t, c.l, c.m, &r)
-	}
-	if got := c.extract(t); strings.Contains(got, "zq@") || !strings.Contains(got, `"minutes":12`) {
-		t.Errorf("extract = %q, want the minutes, but not the address", got)
+			var r removal.ExtractReducer
+			for _, i := range order {
+				_, position := c.m.Applied()
+				permit, err := (&removal.PermitCandidates{Positions: deletions[i : i+1], AsOfPosition: position}).PermitCommand()
+				if err != nil {
+					t.Fatal(err)
+				}
+				if o := Decided(t, c.m, c.l.Add(permit)); !o.OK() {
+					t.Fatalf("permit for position %d: %+v", deletions[i], o)
+				}
+				reduceExtracts(t, c.l, c.m, &r)
+				if left := reduceExtracts(t, c.l, c.m, new(removal.ExtractReducer)); left > 0 {
+					t.Errorf("after the permit for deletion %d, a new reducer has proposed %d commands", i, left)
+				}
+			}
+			if got := c.extract(t); strings.Contains(got, "zq@") || !strings.Contains(got, `"minutes":12`) {
+				t.Errorf("extract = %q, want the minutes, but not the address", got)
+			}
+		})
 	}
 }
 
