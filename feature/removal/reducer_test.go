@@ -351,17 +351,16 @@ func TestRestore_ExtractsErasedByLaterLog(t *testing.T) {
 			if err := o.Find(t.Context(), dir, oldLog); err != nil {
 				t.Fatal(err)
 			}
-			made, err := backup.Restore(t.Context(), o)
+			_, err := backup.Restore(t.Context(), o)
 			if isReduced {
 				if uncovered, ok := errors.AsType[*backup.UncoveredError](err); !ok || uncovered.Projection != "callers" {
 					t.Fatalf("restore with a row that read the removed field = %v, want an error that names its projection", err)
 				}
 				o.WithoutLost = true
-				if made, err = backup.Restore(t.Context(), o); err == nil && made.Lost != 1 {
-					t.Errorf("%d events are reported as lost, want 1", made.Lost)
+				if made, err := backup.Restore(t.Context(), o); err != nil || made.Lost != 1 {
+					t.Fatalf("restore without the lost events = %+v, %v; want one lost event", made, err)
 				}
-			}
-			if err != nil {
+			} else if err != nil {
 				t.Fatal(err)
 			}
 			w := nodetest.Start(t, "n3", func(options *node.Options) { options.Dir, options.Stores = o.Data, nil })
