@@ -181,6 +181,9 @@ func loseElection(t *testing.T, c *memCluster) (loser, winner, third int) {
 		t.Fatal(err)
 	}
 	c.hub.setCut(nodeID(loser), false)
+	// The cut may have dropped the winner's first entry. Without an append, Raft would resend it only after the commit timeout.
+	c.propose(winner, "after")
+	synctest.Wait()
 	if c.leader() != winner || n.raft.State() != raft.Candidate {
 		t.Fatalf("the loser is a %s: this test shows nothing", n.raft.State())
 	}
