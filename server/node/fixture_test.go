@@ -108,6 +108,8 @@ func TestFixture_New(t *testing.T) {
 			returnInFixture(t, n)
 		case 26, 36: // once before the snapshot and once after it
 			teamInFixture(t, n, fmt.Sprint("team", i))
+		case 31:
+			reduceInFixture(t, n)
 		case 33:
 			deleteInFixture(t, n)
 		case 34:

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"cairn/client/api"
+	"cairn/internal/testutil/eventually"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )
@@ -40,6 +41,37 @@ func version12InFixture(t *testing.T, n *node.Node, prefix string) {
 		"examples":[{"old":{"kg":1},"new":{"g":1000}}]}},`+crates(2, "g")+`]}`)
 	f.wantAnswer(prefix, named("@answer-1"), http.StatusCreated, "")
 	f.wantAnswer(prefix, named("@answer-2"), http.StatusConflict, api.CodeIDReused)
+}
+
+// reduceInFixture truncates a stream, for which the log retains the fields of the stream's row and of a total. It then deletes
+// the stream, after which the leader keeps only the field of the total.
+func reduceInFixture(t *testing.T, n *node.Node) {
+	t.Helper()
+	f := fixtureAPI{t, n}
+	f.do("POST", "/v1/releases", `{"steps":[
+		{"kind":"projection","name":"callers","definition":{"match":{"category":"call"},"when":{"CallEnded":"{'caller': event.data.caller}"}}},
+		{"kind":"projection","name":"minutes","definition":{"match":{"category":"call"},"key":"'all'","init":{"n":0},
+			"when":{"CallEnded":"{'n': state.n + event.data.minutes}"}}}]}`)
+	eventually.True(t, "the projections to be live", func() bool {
+		live, _ := n.Machine().Catalog().Find("minutes")
+		return live != nil
+	})
+	f.do("POST", "/v1/streams/call-1/events", `{"type":"CallEnded","data":{"minutes":12,"caller":"ann"}}`)
+	f.do("POST", "/v1/streams/call-1/events", `{"type":"CallRated","data":{}}`)
+	lastErasure := n.Machine().Erasures().NewestPosition()
+	_, beforeTruncation := n.Machine().Applied()
+
+	f.do("DELETE", "/v1/streams/call-1?before=2", "")
+	eventually.True(t, "the truncation's wipe permit", func() bool {
+		v := n.Machine().View(0)
+		defer v.Close()
+		return v.Deletions.LastPermitPosition() > beforeTruncation
+	})
+	f.do("DELETE", "/v1/streams/call-1", "")
+	eventually.True(t, "the erasure of the larger extract", func() bool {
+		position := n.Machine().Erasures().NewestPosition()
+		return position > lastErasure && n.Machine().Storage().WipedPosition() >= position
+	})
 }
 
 // wantAnswer appends to a stream on a fresh read, with a key, and checks the status and a part of the response.
