@@ -185,6 +185,7 @@ func catalogue(nodes []int) []Fault {
 func draw(nodes []int, rng *rand.Rand) Fault {
 	f := Fault{Disks: map[int]time.Duration{}}
 	minority := rng.Perm(len(nodes))[:(len(nodes)-1)/2]
+	cutFrom := map[int]int{} // for each peer, the faulty node at the other end of its latest broken link
 	for range 1 + rng.IntN(5) {
 		i := minority[rng.IntN(len(minority))]
 		faulty := nodes[i]
@@ -208,9 +209,14 @@ func draw(nodes []int, rng *rand.Rand) Fault {
 			rule.Opens = true
 		}
 		f.Rules = append(f.Rules, rule)
-		if rule.Port != GossipPort { // gossip routes around a single link, so there is nothing to report
-			f.Suspects = append(f.Suspects, faulty)
+		if rule.Port == GossipPort { // gossip routes around a single link, so there is nothing to report
+			continue
 		}
+		f.Suspects = append(f.Suspects, faulty)
+		if other, ok := cutFrom[peer]; ok && other != faulty { // one fault at the peer would break the same two links
+			f.Suspects = append(f.Suspects, peer)
+		}
+		cutFrom[peer] = faulty
 	}
 	f.Name = fmt.Sprintf("%s (drop %+v, fsync %v)", Random, f.Rules, f.Disks)
 	return f
