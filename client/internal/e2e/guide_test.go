@@ -23,7 +23,12 @@ import (
 // This is the code in client/README.md.
 
 func connect(address string) (*client.Client, error) {
-	return client.New(client.Config{Nodes: []string{address}, Token: os.Getenv("CAIRN_TOKEN"), RecordDecisions: true})
+	return client.New(client.Config{
+		Nodes:           []string{address},
+		Token:           os.Getenv("CAIRN_TOKEN"),
+		Schemas:         map[string]uint32{"WalletOpened": 1, "MoneySpent": 1},
+		RecordDecisions: true,
+	})
 }
 
 func openWallet(ctx context.Context, c *client.Client, stream string) (client.Result, error) {
@@ -83,10 +88,6 @@ func watchWallets(ctx context.Context, c *client.Client, file string, handle fun
 }
 
 func issueReceipts(ctx context.Context, c *client.Client) error {
-	spent := client.GroupDefinition{Match: []byte(`{"types":["MoneySpent"]}`), Start: "beginning"}
-	if _, err := c.DefineGroup(ctx, "receipts", spent); err != nil {
-		return err
-	}
 	return c.Work(ctx, "receipts", func(ctx context.Context, d *client.Delivery) error {
 		_, err := c.Append(ctx, "receipt-"+d.Event.Stream, []event.Event{{Type: "ReceiptIssued"}}, client.Settles(d))
 		return err
@@ -137,7 +138,11 @@ func TestGuide_Runs(t *testing.T) {
 	var workers sync.WaitGroup
 	defer workers.Wait()
 	defer stop()
+	// These calls stand in for the guide's definitions folder.
+	must(c.RegisterSchema(ctx, "WalletOpened", 1, []byte(`{"schema":{"type":"object","required":["owner","amount"]}}`)))
+	must(c.RegisterSchema(ctx, "MoneySpent", 1, []byte(`{"schema":{"type":"object","required":["amount"]}}`)))
 	must(c.DefineProjection(ctx, "wallet", []byte(`{"match":{"category":"wallet"}}`)))
+	must(c.DefineGroup(ctx, "receipts", client.GroupDefinition{Match: []byte(`{"types":["MoneySpent"]}`), Start: "beginning"}))
 	for _, work := range []func(context.Context, *client.Client) error{issueReceipts, runWelcome} {
 		workers.Go(func() {
 			if err := work(ctx, c); !errors.Is(err, context.Canceled) {

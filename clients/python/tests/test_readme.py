@@ -4,11 +4,13 @@ import os
 import re
 import tempfile
 import unittest
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
 from cairn_events import Cairn, Event, Step
-from tests.proxy import CASES, Proxy, need_cairn
+from cairn_events.testing import start_node
+from tests.proxy import CASES, need_cairn
 
 GUIDES = ("decisions.md", "subscriptions.md", "consumer-groups.md", "timers.md", "corrections.md", "unpinned.md")
 
@@ -25,12 +27,26 @@ def ship(step: Step) -> None:
     raise Shipped  # process has no end
 
 
+def write_definitions(folder: Path, readme: str) -> None:
+    """Write the tutorial's edition and schemas, and the definitions that the README shows."""
+    files = {"cairn.yaml": "edition: 2027"}
+    for name in ("FundsDeposited", "FundsWithdrawn"):
+        files[f"schemas/{name}/1.yaml"] = "schema: {type: object, required: [amount]}"
+    files.update(re.findall(r"```yaml\n# definitions/(\S+)\n(.*?)```", readme, re.DOTALL))
+    for name, text in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text)
+
+
 class Readme(unittest.TestCase):
     def test_code(self) -> None:
         need_cairn()
-        proxy = Proxy()
-        self.addCleanup(proxy.close)
-        node = proxy.begin()["nodes"][0]
+        readme = (Path(__file__).parents[1] / "README.md").read_text()
+        cleanup = ExitStack()
+        self.addCleanup(cleanup.close)
+        with tempfile.TemporaryDirectory() as definitions:
+            write_definitions(Path(definitions), readme)
+            node = cleanup.enter_context(start_node(definitions))
         seen: list[Event] = []
 
         def take(event: Event) -> str:
@@ -40,13 +56,9 @@ class Readme(unittest.TestCase):
             return "sent"
 
         with Cairn(node) as cairn:
-            for name in ("FundsDeposited", "FundsWithdrawn"):  # the guides' client pins the tutorial's schemas
-                cairn.register_schema(name, 1, {"schema": {"type": "object", "required": ["amount"]}})
             cairn.append("order-1", [Event("Placed"), Event("Paid"), Event("Sent")])
-            cairn.define_group("fulfil", {"match": {"types": ["OrderPlaced", "fulfil.Woken", "PaymentReceived"]}, "key": "tag:order", "start": "beginning"})
             cairn.define_group("mailer", {"match": {"category": "order"}, "start": "beginning"})
             cairn.append("shop", [Event("OrderPlaced", tags=["order:7"]), Event("PaymentReceived", tags=["order:7"])])
-        readme = (Path(__file__).parents[1] / "README.md").read_text()
         guides = "".join((CASES.parents[1] / "docs" / name).read_text() for name in GUIDES)
         before = os.getcwd()
         with tempfile.TemporaryDirectory() as folder:

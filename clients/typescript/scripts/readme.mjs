@@ -20,7 +20,7 @@ const types = [...new Set(tasks.flatMap((code) => code.match(/^(type|import) .*$
 await writeFile(
   new URL("../test/readme.ts", import.meta.url),
   `// Generated from README.md by scripts/readme.mjs.
-${begin.replace('"http://127.0.0.1:7010"', 'process.env["CAIRN_NODE"]')}
+${begin.replace('"http://127.0.0.1:7010"', 'String(process.env["CAIRN_NODE"])')}
 ${types.join("\n")}
 let stop = new AbortController();
 const end = new Error("the example ends");
@@ -36,8 +36,6 @@ const mail = async (event: { type: string }) => {
 const charge = async (_total: number, key: string) => key;
 const refund = async (_deposit: string, _key: string) => undefined;
 const ship = async (_deposit: string, _key: string) => stop.abort(end);
-const types = ["OrderPlaced", "PaymentReceived", "fulfil.Woken"];
-await cairn.defineGroup("fulfil", { match: { types }, key: "tag:order", start: "beginning" });
 await cairn.defineGroup("mailer", { match: { category: "order" }, start: "beginning" });
 await cairn.append("account-0", { type: "FundsDeposited", data: { amount: 1 } });
 await cairn.erase({ stream: "account-0", reason: "test" });
@@ -51,7 +49,6 @@ stop = new AbortController();
 try {
   const { signal } = stop;
   signal.throwIfAborted();
-${code.includes("expireHold") ? "stop.abort(end); // no stub ends this worker" : ""}
 ${code.replace(/^(type|import) .*\n/gm, "")}} catch (error) {
   if (error !== end) throw error;
 }`,

@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { copyFile, cp, mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import { promisify } from "node:util";
+import { startCairn } from "cairn-events/testing";
 import { FaultyNodes } from "./faulty.js";
 
 const run = promisify(execFile);
@@ -32,6 +33,22 @@ after(async () => {
 async function output(runtime: string, name: string, node: string): Promise<string> {
   const given = runtime.endsWith("deno") ? ["run", "--allow-all", name] : [name];
   return (await run(runtime, given, { cwd: folder, env: { ...process.env, CAIRN_NODE: node } })).stdout;
+}
+
+/** Writes a folder with the tutorial's edition and schemas, and the definitions that the README shows. */
+async function writeDefinitions(): Promise<string> {
+  const definitions = join(folder, "definitions");
+  const readme = await readFile(new URL("../README.md", import.meta.url), "utf8");
+  const files = new Map([["cairn.yaml", "edition: 2027"]]);
+  for (const type of ["FundsDeposited", "FundsWithdrawn"])
+    files.set(`schemas/${type}/1.yaml`, "schema: {type: object, required: [amount]}");
+  for (const [, name = "", text = ""] of readme.matchAll(/```yaml\n# definitions\/(\S+)\n(.*?)```/gs))
+    files.set(name, text);
+  for (const [name, text] of files) {
+    await mkdir(dirname(join(definitions, name)), { recursive: true });
+    await writeFile(join(definitions, name), text);
+  }
+  return definitions;
 }
 
 test("installing the client installs no other package", async () => {
@@ -103,13 +120,12 @@ for (const runtime of (process.env["RUNTIMES"] ?? "node").split(",")) {
     assert.equal(await output(runtime, "hanging.js", nodes.join()), "unavailable\n");
   });
 
-  test(`the code of the README runs with ${runtime}`, { timeout: 120_000 }, async () => {
-    const {
-      nodes: [node],
-    } = await faulty.begin("{}");
+  test(`the code of the README runs with ${runtime}`, { timeout: 120_000 }, async (t) => {
+    const cairn = await startCairn({ definitions: await writeDefinitions() });
+    t.after(() => cairn.stop());
     await rm(join(folder, "orders.checkpoint"), { force: true });
     assert.equal(
-      await output(runtime, "readme.js", node as string),
+      await output(runtime, "readme.js", cairn.url),
       "1 FundsDeposited 100\nindexed OrderPlaced\nsent 1\nError: not enough money\n",
     );
   });
