@@ -1,4 +1,4 @@
-"""Runs the example of docs/processes.md."""
+"""Runs the examples of docs/processes.md."""
 
 import re
 import unittest
@@ -33,11 +33,26 @@ def fulfil(p: Process) -> None:
     p.do("OrderShipped", lambda step: ask("ship", 1, step.key))
 
 
+def expire(p: Process) -> None:
+    if p.named("payment").wait("HoldPaid", within="15m"):
+        return
+    p.decide(
+        "HoldChecked", p.begun.stream, begin=bool,
+        fold=lambda ended, event: ended or event.type in ("HoldPaid", "HoldExpired"),
+        decide=lambda ended: [] if ended else [Event("HoldExpired")],
+    )
+
+
 class WorkflowGuide(unittest.TestCase):
     def test_page_shows_this_code(self) -> None:
         page = (CASES.parents[1] / "docs" / "processes.md").read_text()
-        [block] = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
-        self.assertIn(block, Path(__file__).read_text())
+        first, second = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
+        imports, first = first.split("\n\n\n", 1)
+        for block in (first, second):
+            self.assertIn(block, Path(__file__).read_text())
+        names: dict[str, object] = {}
+        exec(imports, names)  # noqa: S102 - the manual's code
+        self.assertLessEqual({"Callable", "Event", "Failure", "Process", "Step"}, set(names))
 
     def test_outcomes(self) -> None:
         need_cairn()
@@ -49,3 +64,13 @@ class WorkflowGuide(unittest.TestCase):
         for order, last in ((1, "ship 1"), (2, "refund charge 9 9"), (3, "refund charge 9 9")):
             self.assertEqual(["charge 9", last], [event.data for event in shop.read(f"fulfil-{order}") if isinstance(event.data, str)])
         self.assertEqual(["ItemTaken"] * 3 + ["ItemReturned"] * 2, [event.type for event in shop.read("stock")])
+
+    def test_only_an_unpaid_hold_expires(self) -> None:
+        need_cairn()
+        holds = ProcessTest("expire", expire, key="hold", begins="HoldPlaced", hears=["HoldPaid"], strict=True)
+        for hold in (1, 2, 3):
+            holds.append(Event("HoldPlaced", stream=f"hold-{hold}", tags=[f"hold:{hold}"]))
+        holds.append(Event("HoldPaid", stream="hold-1", tags=["hold:1"]))
+        holds.append(Event("HoldPaid", stream="hold-2"))  # without the tag, only the deciding step sees this payment
+        holds.advance("15m")
+        self.assertEqual(["HoldPaid", "HoldPaid", "HoldExpired"], [holds.read(f"hold-{hold}")[-1].type for hold in (1, 2, 3)])

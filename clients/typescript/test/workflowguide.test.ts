@@ -1,8 +1,9 @@
-// Runs the example of docs/processes.md.
+// Runs the examples of docs/processes.md.
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
-import { Failure, type Process, ProcessTest, type Step } from "cairn-events";
+import { Failure, type Process, type Step } from "cairn-events";
+import { ProcessTest } from "cairn-events/testing";
 
 const ask = async (what: string, amount: number, _key: string) => `${what} ${amount}`;
 
@@ -24,12 +25,23 @@ async function fulfil(p: Process) {
   await p.do("OrderShipped", (step) => ask("ship", 1, step.key));
 }
 
+async function expire(p: Process) {
+  if (await p.named("payment").wait("HoldPaid", "15m")) return;
+  await p.decide("HoldChecked", {
+    streams: [p.begun.stream],
+    begin: () => false,
+    fold: (ended: boolean, event) => ended || event.type === "HoldPaid" || event.type === "HoldExpired",
+    decide: (ended: boolean) => (ended ? [] : [{ type: "HoldExpired" }]),
+  });
+}
+
 test("the workflow guide shows this code", async () => {
   const read = (path: string) => readFile(new URL(path, import.meta.url), "utf8");
   const source = await read("../test/workflowguide.test.ts");
   const blocks = [...(await read("../../../docs/processes.md")).matchAll(/```ts\n(.*?)```/gs)];
-  assert.equal(blocks.length, 1);
-  for (const [, code] of blocks) assert.ok(code && source.includes(code), code);
+  assert.equal(blocks.length, 2);
+  for (const [, code = ""] of blocks)
+    for (const part of code.split(/(?<=^import .*\n)\n/m)) assert.ok(part && source.includes(part), part);
 });
 
 test("the guide's workflow ships or compensates", async (t) => {
@@ -45,4 +57,21 @@ test("the guide's workflow ships or compensates", async (t) => {
   for (const stream of ["fulfil-2", "fulfil-3"]) assert.deepEqual(receipts(stream), ["charge 9", "refund charge 9 9"]);
   const stock = shop.events("stock").map((e) => e.type);
   assert.deepEqual(stock, ["ItemTaken", "ItemTaken", "ItemTaken", "ItemReturned", "ItemReturned"]);
+});
+
+test("the guide's deciding step expires only an unpaid hold", async (t) => {
+  const holds = new ProcessTest("expire", expire, {
+    key: "hold",
+    begins: "HoldPlaced",
+    hears: ["HoldPaid"],
+    strict: true,
+  });
+  t.after(() => holds.close());
+  for (const n of [1, 2, 3]) await holds.append({ type: "HoldPlaced", stream: `hold-${n}`, tags: [`hold:${n}`] });
+  await holds.append({ type: "HoldPaid", stream: "hold-1", tags: ["hold:1"] });
+  await holds.append({ type: "HoldPaid", stream: "hold-2" }); // without the tag, only the deciding step sees this payment
+  await holds.advance("15m");
+
+  const last = [1, 2, 3].map((n) => holds.events(`hold-${n}`).at(-1)?.type);
+  assert.deepEqual(last, ["HoldPaid", "HoldPaid", "HoldExpired"]);
 });
