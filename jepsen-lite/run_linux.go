@@ -36,6 +36,10 @@ const (
 	trailingBytes  = "128KiB"
 )
 
+// scrubRate applies in runs with the damage nemesis, which waits for a whole pass of the scrubber. At the default rate, a
+// pass under load takes several minutes, because the scrubber slows down while appends wait for the disk.
+const scrubRate = "64MiB"
+
 // startTime is how long new nodes may take until they are ready.
 const startTime = 30 * time.Second
 
@@ -176,6 +180,9 @@ func (e *trial) run(ctx context.Context) (h *history.History, err error) {
 // open creates the lab, with disks that can fail if a nemesis needs them.
 func (e *trial) open() (err error) {
 	args := []string{"-segment-size", segmentSize, "-savepoint-bytes", savepointBytes, "-snapshot-bytes", snapshotBytes, "-trailing-bytes", trailingBytes}
+	if slices.Contains(e.nemeses, "damage") {
+		args = append(args, "-scrub-rate", scrubRate)
+	}
 	if dir := e.archiveDir(); dir != "" {
 		if err := os.Mkdir(dir, 0o700); err != nil {
 			return err
