@@ -260,6 +260,8 @@ func TestReconcile_StaleChange(t *testing.T) {
 	board := newSwitchboard()
 	n := startMember(t, board, memberOptions{id: "a", expect: 1})
 	eventually.True(t, "a cluster of one", func() bool { return oneCluster([]*member{n}) })
+	unlock := n.lockChanges(t)
+	defer unlock()
 	add := func(id string) error {
 		return n.apply(t.Context(), change{changeAdd, id, "r" + id})
 	}

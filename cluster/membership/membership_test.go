@@ -477,6 +477,15 @@ func (n *member) elect() {
 // durable returns a Raft that reports every entry as written to disk at once.
 func durable(r *raft.Raft) *Raft { return &Raft{r, func() uint64 { return math.MaxUint64 }} }
 
+// lockChanges keeps the leader's loop from changing the configuration until unlock is called, so that a test may call apply.
+func (n *member) lockChanges(t *testing.T) (unlock func()) {
+	t.Helper()
+	if err := n.changer.Acquire(t.Context(), 1); err != nil {
+		t.Fatal(err)
+	}
+	return func() { n.changer.Release(1) }
+}
+
 // lead runs Lead while this node leads, as Node does in the product.
 func (n *member) lead(ctx context.Context, notices <-chan bool) {
 	var loop sync.WaitGroup

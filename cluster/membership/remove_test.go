@@ -52,9 +52,11 @@ func TestRemove_StaysOut(t *testing.T) {
 	if leader.silence(victim.id) != 0 {
 		t.Error("the leader misses it")
 	}
+	unlock := leader.lockChanges(t)
 	if err := leader.apply(t.Context(), change{changeAdd, victim.id, victim.raftAddr}); !errors.Is(err, ErrRemoved) {
 		t.Errorf("taken in again: %v", err)
 	}
+	unlock()
 	if _, err := asked.Remove(t.Context(), victim.id); err != nil {
 		t.Errorf("remove once more: %v", err)
 	}
