@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"path"
@@ -136,15 +137,21 @@ func (e *erasureRun) repair(n *nemesis, ctx context.Context) (string, []*host, m
 		return "", nil, nil
 	}
 	name := segments[n.rng.IntN(len(segments))].Name
-	// Apply stops the node if it reads corrupt data, and a simulated node cannot repair at startup. So the client, whose
-	// retries make Apply read old events, pauses for the repair.
+	// Apply stops the node if it reads corrupt data. The client, whose retries make Apply read old events, therefore pauses, so
+	// that the running node usually makes the repair. The leader's own commands can still stop it.
 	e.turn <- struct{}{}
 	defer func() { <-e.turn }()
 	if r.node.Cluster().ReadIndex(ctx) != nil {
 		return "", nil, nil
 	}
-	e.must(overwrite(r.fs, path.Join(parts.Dir.Log(), parts.Snapshots.Image(), "log", name), 20))
-	for begun := time.Now(); storage.VerifySegment(r.fs, name) != nil; time.Sleep(100 * time.Millisecond) {
+	file := path.Join(parts.Dir.Log(), parts.Snapshots.Image(), "log", name)
+	original, err := overwriteHeader(r.fs, file, nil, corruptBytes)
+	e.must(err)
+	r.corruption.Store(&corruption{file, func() {
+		_, err := overwriteHeader(r.host.disk(), file, corruptBytes, original)
+		e.must(err)
+	}})
+	for begun := time.Now(); !r.end.killed() && storage.VerifySegment(r.fs, name) != nil; time.Sleep(100 * time.Millisecond) {
 		if time.Since(begun) > recoveryTime {
 			e.fail("%s has not repaired %s", r.host.name, name)
 			break
@@ -153,13 +160,21 @@ func (e *erasureRun) repair(n *nemesis, ctx context.Context) (string, []*host, m
 	return r.host.name + " has repaired " + name, nil, nil
 }
 
-func overwrite(fs vfs.FS, name string, offset int64) error {
+var corruptBytes = []byte("corrupt")
+
+// overwriteHeader replaces bytes in a segment's header, and returns the previous ones. If expected is not nil, it replaces only those.
+func overwriteHeader(fs vfs.FS, name string, expected, replacement []byte) ([]byte, error) {
+	const offset = 20
 	f, err := fs.OpenReadWrite(name, vfs.WriteCategoryUnspecified)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	_, err = f.WriteAt([]byte("corrupt"), offset)
-	return errors.Join(err, f.Close())
+	previous := make([]byte, len(replacement))
+	_, err = f.ReadAt(previous, offset)
+	if err == nil && (expected == nil || bytes.Equal(previous, expected)) {
+		_, err = f.WriteAt(replacement, offset)
+	}
+	return previous, errors.Join(err, f.Close())
 }
 
 // disk returns the host's current file system.

@@ -15,6 +15,7 @@ import (
 
 	"cairn/cluster"
 	"cairn/internal/testutil/crashfs"
+	eventlog "cairn/log"
 	"cairn/server/node"
 )
 
@@ -53,6 +54,14 @@ type run struct {
 	quit chan struct{} // closed to stop the node cleanly
 	err  error         // result of a clean shutdown; valid once the channel over is closed
 	web  *web
+
+	corruption atomic.Pointer[corruption] // the latest one that a fault has caused in this run
+}
+
+// corruption is a file that a fault has corrupted. The node stops if it must read that file to apply an entry.
+type corruption struct {
+	file   string
+	repair func() // stands in for the repair that cairn-node makes at startup
 }
 
 func newHost(w *world, i int) *host {
@@ -173,17 +182,25 @@ func (h *host) stop() error {
 }
 
 // fatal is called by a node that must not continue, and ends its process. A node whose disk was
-// rolled back starts again, as cairn-node does.
+// rolled back, or that has read a file which a fault has corrupted, starts again, as cairn-node does.
 func (r *run) fatal(err error) {
 	if r.end.killed() {
 		return
 	}
-	if back := (*cluster.RolledBackError)(nil); errors.As(err, &back) {
+	_, isRolledBack := errors.AsType[*cluster.RolledBackError](err)
+	found, isCorrupt := errors.AsType[*eventlog.CorruptError](err)
+	injected := r.corruption.Load()
+	isInjected := isCorrupt && injected != nil && found.File == injected.file
+	if isRolledBack || isInjected {
 		r.host.world.log.note("%s: %v", r.host.name, err)
 		go func() {
-			if r.host.kill(keepUnsynced, rand.New(rand.NewPCG(1, 1))) {
-				r.host.start(noPowerLoss)
+			if !r.host.kill(keepUnsynced, rand.New(rand.NewPCG(1, 1))) {
+				return
 			}
+			if isInjected {
+				injected.repair()
+			}
+			r.host.start(noPowerLoss)
 		}()
 		return
 	}
