@@ -89,12 +89,12 @@ func Checks(t *testing.T, n int) {
 }
 
 // CheckUntil runs rapid.Check until covered reports that the cases have reached every situation that the test is about.
-// Each round uses another seed, because a fixed RAPID_SEED would repeat the same cases. CheckUntil gives up after 50
+// Each round uses another seed, because a fixed RAPID_SEED would repeat the same cases. CheckUntil gives up after 500
 // rounds, so the caller must still assert its coverage. It panics in a parallel test.
 func CheckUntil(t *testing.T, property func(*rapid.T), covered func() bool) {
 	t.Helper()
 	random := rand.New(rand.NewPCG(Seed(t), 0))
-	for range 50 {
+	for range 500 {
 		rapid.Check(t, property)
 		if t.Failed() || covered() {
 			return
