@@ -2,13 +2,17 @@ package node_test
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"slices"
 	"strings"
 	"testing"
 
 	"cairn/client/api"
+	"cairn/event"
 	"cairn/internal/testutil/eventually"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
@@ -72,6 +76,35 @@ func reduceInFixture(t *testing.T, n *node.Node) {
 		position := n.Machine().Erasures().NewestPosition()
 		return position > lastErasure && n.Machine().Storage().WipedPosition() >= position
 	})
+}
+
+// The rows of a fixture do not depend on these two fields, so opening it does not show that they still decode.
+func TestFixture_ReductionDecodes(t *testing.T) {
+	golden, err := os.ReadFile("testdata/fixture-25.ndjson")
+	if err != nil {
+		t.Fatal(err)
+	}
+	decode := func(position int, data any) {
+		t.Helper()
+		for line := range bytes.Lines(golden) {
+			if !bytes.HasPrefix(line, fmt.Appendf(nil, `{"position":%d,`, position)) {
+				continue
+			}
+			if err := json.Unmarshal(line, &struct{ Data any }{data}); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	var extraction event.EventsExtracted
+	decode(326, &extraction)
+	if extraction.Through != 325 {
+		t.Errorf("the extracts suffice through position %d, want 325", extraction.Through)
+	}
+	var erasure event.PayloadsErased
+	decode(327, &erasure)
+	if !slices.Equal(erasure.Reduced, []uint64{319}) {
+		t.Errorf("the erasure has reduced the extracts of %v, want [319]", erasure.Reduced)
+	}
 }
 
 // wantAnswer appends to a stream on a fresh read, with a key, and checks the status and a part of the response.
