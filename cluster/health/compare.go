@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -25,6 +26,10 @@ var (
 	// This replaces slowEntry in a bare quorum, where fewer voters confirm the comparison.
 	slowBareEntry = threshold{factor: 8, margin: 80 * time.Millisecond}
 )
+
+// nearerPercent is the longest round trip to a quorum, relative to a delayed voter's, with which another voter counts as faster.
+// Packet loss that halves a distant writer's rate need not double the round trip of a ping.
+const nearerPercent = 80
 
 // slower reports whether one latency is much higher than a peer's. A peer's latency of 0 is unknown.
 func (t threshold) slower(own, peer time.Duration) bool {
@@ -84,8 +89,8 @@ func (e *Evidence) lagSymptom(id string, entry time.Duration) string {
 	queueing := e.reports[id].Delays[id]
 	needed := len(e.voters)/2 + 1
 	delayIfNearer := func(other string) time.Duration {
-		if 2*e.toQuorum(other, report.trip) > e.toQuorum(id, report.trip) {
-			return 0 // ignore a voter that would not commit twice as fast, for example because it is as distant
+		if 100*e.toQuorum(other, report.trip) > nearerPercent*e.toQuorum(id, report.trip) {
+			return 0 // ignore a voter that would commit hardly faster, for example because it is as distant
 		}
 		return e.toQuorum(other, report.highDelay)
 	}
@@ -132,7 +137,9 @@ func (r report) trip(to string) time.Duration      { return r.Trips[to] }
 func (e *Evidence) toQuorum(id string, measure func(report, string) time.Duration) time.Duration {
 	links := []time.Duration{0} // the voter itself
 	for _, other := range e.voters {
-		d := max(measure(e.reports[id], other), measure(e.reports[other], id))
+		// Both ends measure the same path. Their mean varies less than either, so a few lost pings do not single out a node.
+		there, back := measure(e.reports[id], other), measure(e.reports[other], id)
+		d := (cmp.Or(there, back) + cmp.Or(back, there)) / 2
 		if d > 0 && other != id {
 			links = append(links, d)
 		}

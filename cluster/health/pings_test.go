@@ -42,26 +42,79 @@ func slowLinks(pairs string, milliseconds time.Duration) scenario {
 	}
 }
 
-// Repeated outages must stand out although real timers add a millisecond or two to the pings of every link.
-func TestLags_FlappingAmidNoise(t *testing.T) {
+// pingedLink holds the pings from one end of a link.
+type pingedLink struct {
+	distance       time.Duration
+	delays, totals window
+}
+
+// ping records count pings that each took extra beyond the distance.
+func (l *pingedLink) ping(count int, extra time.Duration) {
+	for range count {
+		l.delays.add(extra - l.distance)
+		l.totals.add(extra + l.distance)
+	}
+}
+
+// lagsOver reports whether voter "a" lags behind "b" and "c", given the pings that each has sent to each other.
+func lagsOver(link func(from, to string) *pingedLink) bool {
+	e := Evidence{voters: []string{"a", "b", "c"}, reports: map[string]report{}}
+	for _, from := range e.voters {
+		r := report{Delays: map[string]time.Duration{}, Trips: map[string]time.Duration{}}
+		for _, to := range without(e.voters, from) {
+			l := link(from, to)
+			r.Delays[to], r.Trips[to] = l.delays.mean(), l.totals.mean()
+		}
+		e.reports[from] = r
+	}
+	return e.lagSymptom("a", 0) != ""
+}
+
+// The third outage must stand out at any distance, although real timers add a millisecond or two to the pings of every link.
+func TestLags_Flapping(t *testing.T) {
 	const noise = 2 * time.Millisecond
-	var trips window
-	for outages := 1; outages <= 4; outages++ {
-		for range 15 {
-			trips.add(noise)
+	for _, distance := range []time.Duration{0, 60 * time.Millisecond} {
+		steady := pingedLink{distance: distance}
+		steady.ping(delayWindow, noise)
+		flapping := steady
+		for outages := 1; outages <= 4; outages++ {
+			flapping.ping(15, noise)
+			flapping.ping(1, 850*time.Millisecond)
+			got := lagsOver(func(from, to string) *pingedLink {
+				if from == "a" || to == "a" {
+					return &flapping
+				}
+				return &steady
+			})
+			if want := outages > 2; got != want {
+				t.Errorf("at a distance of %s, after %d outages, the node lags: got %t, want %t", distance, outages, got, want)
+			}
 		}
-		trips.add(850 * time.Millisecond)
-		e := Evidence{voters: []string{"a", "b", "c"}, reports: map[string]report{
-			"a": {Delays: map[string]time.Duration{"b": trips.mean(), "c": trips.mean()}},
-			"b": {Delays: map[string]time.Duration{"c": noise}},
-			"c": {Delays: map[string]time.Duration{"b": noise}},
-		}}
-		for id, r := range e.reports {
-			r.Trips = r.Delays // the nodes are next to each other
-			e.reports[id] = r
+	}
+}
+
+// When all links lose a few packets, one end of a link often loses several pings by chance. Both ends rarely do.
+func TestLags_LossAtOneEnd(t *testing.T) {
+	for _, distance := range []time.Duration{time.Millisecond, 60 * time.Millisecond} {
+		lossy := func(lost int) *pingedLink {
+			l := pingedLink{distance: distance}
+			l.ping(delayWindow-lost, 0)
+			l.ping(lost, distance+200*time.Millisecond) // TCP's retransmission timeout
+			return &l
 		}
-		if got, want := e.lagSymptom("a", 0) != "", outages > 2; got != want {
-			t.Errorf("after %d outages, the node lags: got %t, want %t", outages, got, want)
+		for lostByPeers, want := range map[int]bool{1: false, 4: true} {
+			got := lagsOver(func(from, to string) *pingedLink {
+				switch {
+				case from == "a":
+					return lossy(4)
+				case to == "a":
+					return lossy(lostByPeers)
+				}
+				return lossy(0)
+			})
+			if got != want {
+				t.Errorf("at a distance of %s, if its peers lost %d pings, the node lags: got %t, want %t", distance, lostByPeers, got, want)
+			}
 		}
 	}
 }
