@@ -57,7 +57,7 @@ func (w *world) lasting(o Options, work *workload.Run) {
 	observe(healed, 2*time.Second, 0)
 }
 
-// retransmission is the initial retransmission timeout of TCP on Linux. It doubles with each attempt.
+// retransmission is what TCP on Linux adds to the round trip for its initial retransmission timeout, which doubles with each attempt.
 const retransmission = 200 * time.Millisecond
 
 // dragLocked returns how long a slow node delays a message. A throttled node is modelled by the messages that wait for it.
@@ -68,7 +68,7 @@ func (n *network) dragLocked(w way) (delay time.Duration) {
 		return 0
 	}
 	for delay < raftTimeout && (d.Flap.Left(at+delay) > 0 || n.rng.IntN(100) < d.Loss) {
-		delay = 2*delay + retransmission
+		delay = 2*delay + n.roundTrip + retransmission
 	}
 	return delay + d.Throttle.Left(at+delay)
 }
