@@ -301,6 +301,9 @@ const (
 	// ClusterVersionReducedExtracts lets the leader remove the fields from extracts that only the rows of deleted streams needed.
 	ClusterVersionReducedExtracts = 12
 
+	// ClusterVersionGuardedNames keeps the values of event.type for a guard when only other parts of its projection are edited.
+	ClusterVersionGuardedNames = 12
+
 	// ClusterVersionNewest is the highest version that this release supports. A new log starts with it if all nodes
 	// support it.
 	ClusterVersionNewest = 12

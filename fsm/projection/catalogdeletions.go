@@ -43,10 +43,11 @@ func (c *Catalog) Inherit(g *Generation, keepsDeleted bool) {
 	if keepsDeleted && live != nil {
 		g.deletedEvents = live.deletedEvents
 		g.firstRules = cmp.Or(live.firstRules, live.Projection)
-		if sameFold && g.hasTypeGuardsOf(live.Projection) { // no expression was written for a later name
-			g.Projection = new(*g.Projection)
-			g.written = live.written
-		}
+	}
+	sameExpressions := keepsDeleted && sameFold && g.hasTypeGuardsOf(live.Projection)
+	if sameExpressions || c.keepsGuardedNames(live, g) { // no expression was written for a later name
+		g.Projection = new(*g.Projection)
+		g.written = live.written
 	}
 	g.Projection = c.WithAliases(g.Projection)
 }

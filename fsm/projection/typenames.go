@@ -16,7 +16,8 @@ import (
 //  1. The name for which the definition has rules (see aliases.go).
 //  2. The name that its expressions mention.
 //  3. The name that match.types lists, or else the name that the type had when the rules were first defined, but none
-//     that is later than the pinned version.
+//     that is later than the pinned version. If a guard reads event.type, only an edit of an expression that reads it counts
+//     as defining the rules anew.
 //
 // Under an edition, a pinned type instead has the name of its pinned version (edition.go).
 //
@@ -111,6 +112,17 @@ func (p *Projection) typeReaders(r *rules) []*program {
 // hasTypeGuardsOf reports whether p and other have the same typeGuards. It compiles them only if their guards differ.
 func (p *Projection) hasTypeGuardsOf(other *Projection) bool {
 	return slices.Equal(p.def.Guards["*"], other.def.Guards["*"]) || slices.Equal(p.typeGuards(), other.typeGuards())
+}
+
+// keepsGuardedNames reports whether a guard of next reads event.type, and all expressions that read it are those of live, which
+// may be nil. A later name would then silently change what that guard rejects. It compiles them only if a type has been renamed.
+func (c *Catalog) keepsGuardedNames(live, next *Generation) bool {
+	if live == nil || next.Version < event.ClusterVersionGuardedNames || len(next.def.Guards["*"]) == 0 || len(c.coming.Aliases()) == 0 {
+		return false
+	}
+	readers := func(g *Generation) []*program { return g.typeReaders(g.code().others) }
+	sameSource := func(a, b *program) bool { return a.Source() == b.Source() }
+	return len(next.typeGuards()) > 0 && slices.EqualFunc(readers(next), readers(live), sameSource)
 }
 
 // typeGuards returns the rules of the guards for all types that read event.type.

@@ -698,6 +698,43 @@ func TestPins_GuardSeesItsTypeName(t *testing.T) {
 	})
 }
 
+// Editing another part of the definition does not show that such a guard was written for the new name.
+func TestPins_UnchangedGuardKeepsItsTypeName(t *testing.T) {
+	const before = `{"name":"closed","when":{"Closed":"{}"},"guards":{"*":[{"rule":"!event.type.endsWith('aid')"}]}}`
+	edits := map[string]string{
+		"rule":  strings.Replace(before, `"when":{`, `"when":{"Opened":"{}",`, 1),
+		"match": with(before, `"match":{"category":"order"}`),
+		"guard": strings.Replace(before, `"*":[`, `"*":[{"rule":"event.stream != ''"},`, 1),
+	}
+	// The projection precedes the first schema, so it has recorded no version.
+	releases := map[string]func(s shop, edited string){
+		"with the rename": func(s shop, edited string) { s.must(s.apply(5, edited)) },
+		"after the rename": func(s shop, edited string) {
+			s.must(s.apply(5, before))
+			s.must(s.apply(5, edited))
+		},
+		"by a client": func(s shop, edited string) {
+			s.must(s.apply(5, before))
+			s.must(s.define(0, "closed", edited))
+		},
+	}
+	for part, edited := range edits {
+		for when, release := range releases {
+			t.Run(part+" "+when, func(t *testing.T) {
+				withShop(t, newest, func(t *testing.T, s shop) {
+					s.must(s.apply(0, before))
+					release(s, edited)
+					s.pay(1, "order-1", "ann", 1, "").Check(t, 409, "guard-failed")
+					s.pay(5, "order-1", "ann", 1, "").Check(t, 409, "guard-failed")
+
+					s.must(s.apply(5, strings.Replace(edited, "'aid'", "'ettled'", 1)))
+					s.pay(5, "order-1", "ann", 1, "").Check(t, 409, "guard-failed")
+				})
+			})
+		}
+	}
+}
+
 // A new unit does not concern a projection that never reads the converted field. Its folder needs no version and no downcast,
 // and the clients of both versions can decide from its rows.
 func TestPins_UnreadFieldNeedsNoDeclaration(t *testing.T) {
