@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	walfs "github.com/hashicorp/raft-wal/fs"
+	"github.com/hashicorp/raft-wal/metadb"
 
-	"cairn/cluster/clustertest"
+	"cairn/cluster/storage"
 )
 
 // A node that was partitioned for a minute catches up within a second of reconnecting.
@@ -33,47 +35,72 @@ func TestContactTransport_InACluster(t *testing.T) {
 }
 
 // A snapshot from the new leader replaces some or all of a node's uncommitted entries. Replication resumes after the
-// installation.
+// installation, even if the leader repeats it. The test needs raft-wal, which still serves some entries after their deletion.
 func TestInstall_OverUncommittedEntries(t *testing.T) {
 	for beyond := range uint64(3) {
-		synctest.Test(t, func(t *testing.T) {
-			c := newMemCluster(t, 3, func(_ int, cfg *Config) {
-				cfg.TrailingBytes = 1
-				cfg.Stores.Log = clustertest.Log{InmemStore: cfg.Stores.Stable.(*raft.InmemStore)} // behaves like raft-wal
+		for installs := 1; installs <= 2; installs++ {
+			t.Run(fmt.Sprintf("%d entries beyond the snapshot, %d installs", beyond, installs), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { installOverUncommitted(t, beyond, installs) })
 			})
-			defer c.closeAll()
-			old := c.leader()
-			c.propose(old, "1")
-			time.Sleep(time.Second)
-			c.hub.setCut(nodeID(old), true)
-			for range 10 {
-				c.nodes[old].raft.Apply([]byte("lost"), 0)
-			}
-			time.Sleep(5 * time.Second)
-			end, _ := c.nodes[old].log.LastIndex()
-			l := slices.IndexFunc(c.nodes, func(n *Node) bool { return n.leadership.load().accepts() })
-			last := func() uint64 { i, _ := c.nodes[l].log.LastIndex(); return i }
-			proposed := 1
-			for ; last() < end-beyond; proposed++ {
-				c.propose(l, fmt.Sprint(proposed+1))
-			}
-			if err := c.nodes[l].raft.Snapshot().Error(); err != nil {
-				t.Fatal(err)
-			}
-			if list, err := c.snaps[l].List(); err != nil || list[0].Index != end-beyond {
-				t.Fatalf("snapshots %+v, %v; want one up to entry %d", list, err, end-beyond)
-			}
-			if err := c.nodes[l].dropEntries(c.nodes[l].firstNeeded()); err != nil {
-				t.Fatal(err)
-			}
-			c.hub.setCut(nodeID(old), false)
-			c.propose(l, "last")
-			if err := c.nodes[old].ReadIndex(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-			if got := c.machines[old].events(); len(got) != proposed+1 || c.machines[old].restores != 1 {
-				t.Errorf("%d entries beyond the snapshot: it has %v after %d installs, want %d events", beyond, got, c.machines[old].restores, proposed+1)
+		}
+	}
+}
+
+func installOverUncommitted(t *testing.T, beyond uint64, installs int) {
+	wals := make([]*storage.WAL, 3)
+	c := newMemCluster(t, len(wals), func(i int, cfg *Config) {
+		cfg.TrailingBytes = 1
+		wal, err := storage.OpenWAL(t.TempDir(), walfs.New(), &metadb.BoltMetaDB{}, 1<<20, cfg.Logger)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() {
+			if err := wal.Close(); err != nil {
+				t.Error(err)
 			}
 		})
+		cfg.Stores.Log, wals[i] = wal, wal
+	})
+	defer c.closeAll()
+	old := c.leader()
+	c.propose(old, "1")
+	time.Sleep(time.Second)
+	c.hub.setCut(nodeID(old), true)
+	for range 10 {
+		c.nodes[old].raft.Apply([]byte("lost"), 0)
+	}
+	time.Sleep(5 * time.Second)
+	end, _ := c.nodes[old].log.LastIndex()
+	l := slices.IndexFunc(c.nodes, func(n *Node) bool { return n.leadership.load().accepts() })
+	last := func() uint64 { i, _ := c.nodes[l].log.LastIndex(); return i }
+	proposed := 1
+	for ; last() < end-beyond; proposed++ {
+		wals[l].Rotate() // so that the leader cannot serve the entry once it is compacted
+		c.propose(l, fmt.Sprint(proposed+1))
+	}
+	if err := c.nodes[l].raft.Snapshot().Error(); err != nil {
+		t.Fatal(err)
+	}
+	if list, err := c.snaps[l].List(); err != nil || list[0].Index != end-beyond {
+		t.Fatalf("snapshots %+v, %v; want one up to entry %d", list, err, end-beyond)
+	}
+	if err := c.nodes[l].dropEntries(c.nodes[l].firstNeeded()); err != nil {
+		t.Fatal(err)
+	}
+
+	c.hub.losesInstallResponse.Store(installs > 1)
+	c.hub.setCut(nodeID(old), false)
+	c.propose(l, "last")
+	if err := c.nodes[old].ReadIndex(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if got := c.machines[old].events(); len(got) != proposed+1 || c.machines[old].restores != installs {
+		t.Errorf("it has %v after %d installs, want %d events after %d", got, c.machines[old].restores, proposed+1, installs)
+	}
+	for index := range end + 1 { // as a leader, the node would send what it finds
+		var e raft.Log
+		if c.nodes[old].log.GetLog(index, &e) == nil && string(e.Data) == "lost" {
+			t.Errorf("its log still serves the uncommitted entry %d", index)
+		}
 	}
 }

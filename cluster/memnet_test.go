@@ -26,6 +26,7 @@ type memHub struct {
 	deaf                  atomic.Value // the ID of a node that receives no vote requests, entries or heartbeats
 	proxied               atomic.Bool  // the address of a dead node accepts connections, and then closes them
 	keepsConnections      atomic.Bool  // the calls that a node was serving when it died stay open
+	losesInstallResponse  atomic.Bool  // the response to the next InstallSnapshot request is lost
 
 	mu      sync.Mutex
 	nodes   map[string]*memNetwork
@@ -76,6 +77,14 @@ func (t *memTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress
 	defer t.hub.mu.Unlock()
 	if t.hub.mute == string(target) && !wire.IsHeartbeat(args) {
 		return errors.New("the answer was lost")
+	}
+	return err
+}
+
+func (t *memTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	err := t.InmemTransport.InstallSnapshot(id, target, args, resp, data)
+	if err == nil && t.hub.losesInstallResponse.Swap(false) {
+		return errors.New("the response was lost")
 	}
 	return err
 }

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -30,11 +31,16 @@ var ErrDiverged = errors.New("the cluster continues without entries that this no
 // would store one.
 var unsent = []byte{0}
 
-// GetLog returns an entry. If the newest snapshot's last entry is not in the log, GetLog returns a placeholder with its
-// index and term, which Raft needs for the first message to a follower that has just installed the snapshot. Raft
-// remembers these values for only one snapshot, and after startup that may be the synthetic one from
-// RaftSnapshots.List. Raft never sends the placeholder, because only an install removes the real entry (dropEntries
-// keeps it), and an install also removes all earlier entries.
+// GetLog returns an entry, or a placeholder for one that a snapshot install has removed and that Raft still asks for.
+//
+// The placeholder for the newest snapshot's last entry has its term, which Raft needs for the first message to a follower
+// that has just installed the snapshot. Raft remembers these values for only one snapshot, and after startup that may be
+// the synthetic one from RaftSnapshots.List. Raft never sends the placeholder, because only an install removes the real
+// entry (dropEntries keeps it), and an install also removes all earlier entries.
+//
+// If an install has emptied the log, Raft still remembers its last index, which may be beyond the snapshot. Without those
+// entries, it would reject the next ones and receive the same snapshot forever (hashicorp/raft#697). Their placeholders
+// have term 0, so they match no entry of the leader, and Raft replaces them.
 func (l raftLogs) GetLog(index uint64, entry *raft.Log) error {
 	err := l.Cache.GetLog(index, entry)
 	if isCorrupt(err) { // Raft would retry forever or panic, whereas the next start drops the entry or rejoins
@@ -47,10 +53,17 @@ func (l raftLogs) GetLog(index uint64, entry *raft.Log) error {
 	if listErr != nil {
 		return listErr
 	}
-	if len(list) == 0 || list[0].Index != index {
+	if len(list) == 0 || index < list[0].Index {
 		return err
 	}
-	*entry = raft.Log{Index: index, Term: list[0].Term, Type: raft.LogNoop, Extensions: unsent}
+	if index == list[0].Index {
+		*entry = raft.Log{Index: index, Term: list[0].Term, Type: raft.LogNoop, Extensions: unsent}
+		return nil
+	}
+	if last, lastErr := l.Cache.LastIndex(); lastErr != nil || last > 0 {
+		return cmp.Or(lastErr, err)
+	}
+	*entry = raft.Log{Index: index, Type: raft.LogCommand, Extensions: unsent} // Raft would silently skip a committed no-op
 	return nil
 }
 
@@ -64,11 +77,9 @@ func (l raftLogs) StoreLogs(logs []*raft.Log) error {
 
 // DeleteRange removes entries.
 //
-// After a snapshot install, the Raft library deletes the whole log but keeps its cached last index. If that is beyond
-// the snapshot, it rejects the next entries and receives the same snapshot forever (hashicorp/raft#697). So if the log
-// matches the snapshot, DeleteRange keeps the snapshot's last entry and those after it, as in section 7 of the Raft
-// paper. If the log conflicts at that index, it also keeps the later entries. By the log matching property (section
-// 5.3) none of them matches the leader's, so Raft replaces them when the first new entry arrives.
+// After a snapshot install, the Raft library deletes the whole log. If the log matches the snapshot, DeleteRange keeps
+// the snapshot's last entry and those after it, as in section 7 of the Raft paper. It keeps nothing of a log that
+// conflicts, because raft-wal would go on serving the deleted entries in the same file, which were never committed.
 //
 // Any other call truncates entries that the leader does not have, which is fatal if they were applied.
 func (l raftLogs) DeleteRange(first, last uint64) error {
@@ -87,11 +98,8 @@ func (l raftLogs) DeleteRange(first, last uint64) error {
 	}
 	if len(snapshots) > 0 && first <= snapshots[0].Index && snapshots[0].Index < last {
 		var snapshotEntry raft.Log
-		switch err := l.Cache.GetLog(snapshots[0].Index, &snapshotEntry); {
-		case err != nil:
-		case snapshotEntry.Term != snapshots[0].Term:
-			last = snapshots[0].Index
-		case !l.hasServers(snapshots[0].Index+1, last):
+		matches := l.Cache.GetLog(snapshots[0].Index, &snapshotEntry) == nil && snapshotEntry.Term == snapshots[0].Term
+		if matches && !l.hasServers(snapshots[0].Index+1, last) {
 			last = snapshots[0].Index - 1
 		}
 	}

@@ -20,7 +20,7 @@ func TestRaftLogs_DeleteRange(t *testing.T) {
 		first, last uint64 // entries that are left
 	}{
 		"after an install":                  {2, 15, 1, 20, 15, 20},
-		"after an install, of another term": {3, 15, 1, 20, 16, 20},
+		"after an install, of another term": {3, 15, 1, 20, 0, 0},
 		"after an install, new servers":     {2, 17, 1, 20, 0, 0},
 		"what nobody needs any more":        {2, 17, 1, 14, 15, 20},
 		"what a new leader replaces":        {2, 19, 18, 20, 1, 17},
