@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -18,6 +17,8 @@ type raftLogs struct {
 	stable *Stable
 	// applied returns the index of the last command that the state machine has applied.
 	applied func() uint64
+	// discarded is the last index of a log that conflicted with an installed snapshot, until the next write. Otherwise it is 0.
+	discarded *atomic.Uint64
 }
 
 // ErrDiverged is the fatal error of a node that is told to truncate entries it has applied, or that receives an entry
@@ -26,6 +27,10 @@ type raftLogs struct {
 var ErrDiverged = errors.New("the cluster continues without entries that this node has, which may have been acknowledged: " +
 	"the disk of at least one other node was rolled back or lost. Keep this data directory: it has those events (cairn export --data). " +
 	"To take part again this node needs an empty one")
+
+// errUnreadServers is the fatal error of a node whose log continues an installed snapshot with a configuration change. It must
+// keep those entries, because it may have acknowledged them.
+var errUnreadServers = errors.New("a snapshot has replaced the list of servers in this node's log: restart the node, which reads that list again")
 
 // unsent is a deliberately invalid checksum for placeholder entries that have only an index and a term, so that no node
 // would store one.
@@ -38,9 +43,9 @@ var unsent = []byte{0}
 // the synthetic one from RaftSnapshots.List. Raft never sends the placeholder, because only an install removes the real
 // entry (dropEntries keeps it), and an install also removes all earlier entries.
 //
-// If an install has emptied the log, Raft still remembers its last index, which may be beyond the snapshot. Without those
-// entries, it would reject the next ones and receive the same snapshot forever (hashicorp/raft#697). Their placeholders
-// have term 0, so they match no entry of the leader, and Raft replaces them.
+// Raft also remembers the last index of a discarded log. Without the entries after the snapshot, it would reject the next
+// ones and receive the same snapshot forever (hashicorp/raft#697). Their placeholders have term 0, so Raft replaces them
+// with the leader's entries. It never sends them either, because a log that conflicts with a committed entry wins no election.
 func (l raftLogs) GetLog(index uint64, entry *raft.Log) error {
 	err := l.Cache.GetLog(index, entry)
 	if isCorrupt(err) { // Raft would retry forever or panic, whereas the next start drops the entry or rejoins
@@ -53,17 +58,14 @@ func (l raftLogs) GetLog(index uint64, entry *raft.Log) error {
 	if listErr != nil {
 		return listErr
 	}
-	if len(list) == 0 || index < list[0].Index {
+	switch {
+	case len(list) > 0 && index == list[0].Index:
+		*entry = raft.Log{Index: index, Term: list[0].Term, Type: raft.LogNoop, Extensions: unsent}
+	case len(list) > 0 && index > list[0].Index && index <= l.discarded.Load():
+		*entry = raft.Log{Index: index, Type: raft.LogCommand, Extensions: unsent} // applying a no-op would not fail
+	default:
 		return err
 	}
-	if index == list[0].Index {
-		*entry = raft.Log{Index: index, Term: list[0].Term, Type: raft.LogNoop, Extensions: unsent}
-		return nil
-	}
-	if last, lastErr := l.Cache.LastIndex(); lastErr != nil || last > 0 {
-		return cmp.Or(lastErr, err)
-	}
-	*entry = raft.Log{Index: index, Type: raft.LogCommand, Extensions: unsent} // Raft would silently skip a committed no-op
 	return nil
 }
 
@@ -72,6 +74,7 @@ func (l raftLogs) StoreLogs(logs []*raft.Log) error {
 	if err := l.stable.reach(logs[len(logs)-1].Term); err != nil {
 		return err
 	}
+	l.discarded.Store(0)
 	return l.Cache.StoreLogs(logs)
 }
 
@@ -98,8 +101,13 @@ func (l raftLogs) DeleteRange(first, last uint64) error {
 	}
 	if len(snapshots) > 0 && first <= snapshots[0].Index && snapshots[0].Index < last {
 		var snapshotEntry raft.Log
-		matches := l.Cache.GetLog(snapshots[0].Index, &snapshotEntry) == nil && snapshotEntry.Term == snapshots[0].Term
-		if matches && !l.hasServers(snapshots[0].Index+1, last) {
+		switch err := l.Cache.GetLog(snapshots[0].Index, &snapshotEntry); {
+		case err != nil:
+		case snapshotEntry.Term != snapshots[0].Term:
+			l.discarded.Store(last)
+		case l.hasServers(snapshots[0].Index+1, last):
+			return l.stable.Fatal.Fail(errUnreadServers)
+		default:
 			last = snapshots[0].Index - 1
 		}
 	}
@@ -109,8 +117,8 @@ func (l raftLogs) DeleteRange(first, last uint64) error {
 	return l.Cache.DeleteRange(first, last)
 }
 
-// hasServers reports whether the entries from first to last may contain a configuration change. If they were kept after
-// an install, Raft would not see the change until the next restart.
+// hasServers reports whether the entries from first to last may contain a configuration change. After an install, Raft
+// does not see such a change until the next restart.
 func (l raftLogs) hasServers(first, last uint64) bool {
 	var e raft.Log
 	for i := first; i <= last; i++ {

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,7 +22,7 @@ func TestRaftLogs_DeleteRange(t *testing.T) {
 	}{
 		"after an install":                  {2, 15, 1, 20, 15, 20},
 		"after an install, of another term": {3, 15, 1, 20, 0, 0},
-		"after an install, new servers":     {2, 17, 1, 20, 0, 0},
+		"after an install, new servers":     {2, 17, 1, 20, 1, 20},
 		"what nobody needs any more":        {2, 17, 1, 14, 15, 20},
 		"what a new leader replaces":        {2, 19, 18, 20, 1, 17},
 	} {
@@ -33,7 +34,8 @@ func TestRaftLogs_DeleteRange(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l := raftLogs{NewCache(store, 1<<20), snaps, &Stable{Under: store, Fatal: &endings{}}, func() uint64 { return 0 }}
+		fatal := &endings{}
+		l := raftLogs{NewCache(store, 1<<20), snaps, &Stable{Under: store, Fatal: fatal}, func() uint64 { return 0 }, new(atomic.Uint64)}
 		for i := uint64(1); i <= 20; i++ {
 			e := &raft.Log{Index: i, Term: 2}
 			if i == c.servers {
@@ -43,13 +45,22 @@ func TestRaftLogs_DeleteRange(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := l.DeleteRange(c.from, c.to); err != nil {
-			t.Fatal(err)
+		var want error
+		if name == "after an install, new servers" {
+			want = errUnreadServers
+		}
+		if err := l.DeleteRange(c.from, c.to); !errors.Is(err, want) || (len(fatal.errs()) > 0) != (want != nil) {
+			t.Fatalf("%s: got %v and the fatal errors %v, want %v", name, err, fatal.errs(), want)
 		}
 		first, _ := l.FirstIndex()
 		last, _ := l.LastIndex()
 		if first != c.first || last != c.last {
 			t.Errorf("%s: %d to %d are left, want %d to %d", name, first, last, c.first, c.last)
+		}
+		var e raft.Log
+		hasPlaceholder := l.GetLog(20, &e) == nil && e.Term == 0
+		if want := c.term != 2; hasPlaceholder != want {
+			t.Errorf("%s: entry 20 is a placeholder: got %t, want %t", name, hasPlaceholder, want)
 		}
 	}
 }
@@ -58,7 +69,7 @@ func TestRaftLogs_DeleteRange(t *testing.T) {
 // of the newest snapshot, the term is known and no snapshot must be sent.
 func TestRaftLogs_EndOfTheSnapshot(t *testing.T) {
 	snaps, store := raft.NewInmemSnapshotStore(), raft.NewInmemStore()
-	l := raftLogs{NewCache(store, 1<<20), snaps, &Stable{Under: store, Fatal: &endings{}}, func() uint64 { return 0 }}
+	l := raftLogs{NewCache(store, 1<<20), snaps, &Stable{Under: store, Fatal: &endings{}}, func() uint64 { return 0 }, new(atomic.Uint64)}
 	if err := l.StoreLogs([]*raft.Log{{Index: 16, Term: 3, Type: raft.LogBarrier}}); err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +105,7 @@ func TestRaftStores_TermComesFirst(t *testing.T) {
 	store := raft.NewInmemStore()
 	stable := &Stable{Under: store, Fatal: &endings{}}
 	snaps := &RaftSnapshots{SnapshotStore: raft.NewInmemSnapshotStore(), Stable: stable}
-	logs := raftLogs{NewCache(store, 1<<20), snaps, stable, func() uint64 { return 0 }}
+	logs := raftLogs{NewCache(store, 1<<20), snaps, stable, func() uint64 { return 0 }, new(atomic.Uint64)}
 	known := func(want uint64) {
 		t.Helper()
 		if got, err := (&Stable{Under: store}).term(); err != nil || got != want {
@@ -121,7 +132,7 @@ func TestRaftStores_TermComesFirst(t *testing.T) {
 // A node exits instead of truncating entries that it has applied, even if a leader requests it.
 func TestRaftLogs_KeepsWhatWasApplied(t *testing.T) {
 	store, e := clustertest.NewLog(), &endings{}
-	l := raftLogs{NewCache(store, 1<<20), raft.NewInmemSnapshotStore(), &Stable{Under: store, Fatal: e}, func() uint64 { return 7 }}
+	l := raftLogs{NewCache(store, 1<<20), raft.NewInmemSnapshotStore(), &Stable{Under: store, Fatal: e}, func() uint64 { return 7 }, new(atomic.Uint64)}
 	for i := uint64(1); i <= 10; i++ {
 		if err := l.Cache.StoreLog(&raft.Log{Index: i, Term: 1}); err != nil {
 			t.Fatal(err)
@@ -170,7 +181,7 @@ func TestRaftLogs_DroppedWhileInstalling(t *testing.T) {
 	if err := to.Close(); err != nil {
 		t.Fatal(err)
 	}
-	l := raftLogs{NewCache(store, 1<<20), snaps, &Stable{Under: store, Fatal: e}, func() uint64 { return 12 }}
+	l := raftLogs{NewCache(store, 1<<20), snaps, &Stable{Under: store, Fatal: e}, func() uint64 { return 12 }, new(atomic.Uint64)}
 	for i := uint64(1); i <= 12; i++ {
 		if err := l.Cache.StoreLog(&raft.Log{Index: i, Term: 1}); err != nil {
 			t.Fatal(err)

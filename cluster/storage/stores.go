@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"slices"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -217,7 +218,7 @@ func (s *Stores) ForRaft(
 	// Entries applied before the restart are committed, even if Cut removed their events and they have not been
 	// reapplied yet.
 	everApplied := func() uint64 { return max(s.appliedBefore, applied()) }
-	return raftLogs{s.Cache, snaps, s.stable, everApplied}, s.stable, shown
+	return raftLogs{s.Cache, snaps, s.stable, everApplied, new(atomic.Uint64)}, s.stable, shown
 }
 
 // OnVote sets a function that is called after each write of a term or a vote, with the time that it
