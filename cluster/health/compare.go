@@ -86,7 +86,7 @@ func (e *Evidence) diskSymptom(sync time.Duration) string {
 
 // lagSymptom describes how a voter with the given latency of entries lags behind a majority. It returns "" if it does not.
 func (e *Evidence) lagSymptom(id string, entry time.Duration) string {
-	queueing := e.reports[id].Delays[id]
+	queueing := e.reports[id].highDelay(id) // after an overload, its peers' pings may recover later than its own
 	needed := len(e.voters)/2 + 1
 	delayIfNearer := func(other string) time.Duration {
 		if 100*e.toQuorum(other, report.trip) > nearerPercent*e.toQuorum(id, report.trip) {

@@ -191,6 +191,7 @@ func (m *Monitor) advance(last *Diagnosis) {
 			p.trips.remeasure()
 		}
 	}
+	m.queueing.advance()
 	m.ticks++
 	syncLow, syncHigh := m.syncs.tick()
 	writeLow, writeHigh := m.Writes.tick()
@@ -266,7 +267,7 @@ func (m *Monitor) collectLocked(state State, last *Diagnosis) (e, late Evidence)
 		latencies:  m.latencies,
 		Links:      map[string]link{},
 		Delays:     map[string]time.Duration{e.self: m.queueing.delays.mean()},
-		HighDelays: map[string]time.Duration{},
+		HighDelays: map[string]time.Duration{e.self: slices.Max(m.queueing.recentDelays[:])},
 		Trips:      map[string]time.Duration{},
 	}
 
