@@ -31,7 +31,7 @@ ROUNDS    ?=
 BASE      ?= main
 COUNT     ?= 30
 # The previous release, from which 'make torture' and 'make kubernetes' upgrade: a commit or, for the former, the path of its cairn-node.
-RELEASE   ?= e2e2f9cd
+RELEASE   ?= 281c98f64
 
 # staticcheck must support the Go version in go.mod.
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2

@@ -20,7 +20,7 @@ const tarball = "cairn-events.tgz"
 
 // earlierWheels are the versions of earlier Python clients. Applications have their URLs in requirements files, so each URL
 // still serves the current code, labelled with the version that pip expects from the file name.
-var earlierWheels = []string{"0.3.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0"}
+var earlierWheels = []string{"0.3.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0", "0.10.0"}
 
 // packages builds each package on first use. The bytes are reproducible.
 var packages = func() map[string]func() []byte {

@@ -67,7 +67,7 @@ spec:
           labelSelector: {matchLabels: {app: cairn}}
       containers:
         - name: cairn
-          image: cairn:0.10.0
+          image: cairn:0.11.0
           imagePullPolicy: IfNotPresent
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}

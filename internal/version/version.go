@@ -5,4 +5,4 @@
 package version
 
 // Number is the version of the current or upcoming release. scripts/version.sh parses the declaration.
-const Number = "0.10.0"
+const Number = "0.11.0"
