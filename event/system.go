@@ -306,7 +306,7 @@ const (
 
 	// ClusterVersionNewest is the highest version that this release supports. A new log starts with it if all nodes
 	// support it.
-	ClusterVersionNewest = 12
+	ClusterVersionNewest = 13
 )
 
 // Edition2027 is the first edition. A definitions folder names an edition to opt in to stricter rules for releases.

@@ -261,7 +261,7 @@ func TestRead(t *testing.T) {
 			"      1         2  2026-01-02T03:04:02.000000000Z  FundsDeposited  {\"amount\":100} #customer:9\n" +
 			"      2         4  2026-01-02T03:04:04.000000000Z  FundsWithdrawn  {\"amount\":30,\"why\":\"\\u009b31m\"}\n"},
 		{"read --all -o text", "POSITION  STREAM      VERSION  TIME                            TYPE            DATA\n" +
-			"       1  $log              1  1970-01-01T00:00:00.000000001Z  log-created     {\"log_id\":\"" + memserver.LogID + "\",\"segment_size\":67108864,\"cluster_version\":12}\n" +
+			"       1  $log              1  1970-01-01T00:00:00.000000001Z  log-created     {\"log_id\":\"" + memserver.LogID + "\",\"segment_size\":67108864,\"cluster_version\":13}\n" +
 			"       2  account-42        1  2026-01-02T03:04:02.000000000Z  FundsDeposited  {\"amount\":100} #customer:9\n" +
 			"       3  photo-7           1  2026-01-02T03:04:03.000000000Z  PhotoTaken      <image/png, 3 bytes>\n" +
 			"       4  account-42        2  2026-01-02T03:04:04.000000000Z  FundsWithdrawn  {\"amount\":30,\"why\":\"\\u009b31m\"}\n"},
@@ -483,11 +483,11 @@ func TestCluster(t *testing.T) {
 			"node-1  leader  yes         12    0  v1       NODE\n" +
 			"node-2  voter   no           9    3  v1       NODE\n",
 		"cluster status": `{"log":"` + memserver.LogID + `","time":"NOW","ancestors":[],"leader":"node-1","term":3,"size":3,"survives":0,"members":[{"id":"node-1","server":"node-1~5f3a01bc","http":"NODE","role":"leader","alive":true,"applied":12,"lag":0,"version":"v1"},` +
-			`{"id":"node-2","server":"node-2~5f3a01bc","http":"NODE","role":"voter","alive":false,"applied":9,"lag":3,"version":"v1"}],"cluster_version":12}` + "\n",
+			`{"id":"node-2","server":"node-2~5f3a01bc","http":"NODE","role":"voter","alive":false,"applied":9,"lag":3,"version":"v1"}],"cluster_version":13}` + "\n",
 		"cluster size 4":                 `{"size":4}` + "\n",
 		"cluster size 4 -o text":         "the cluster will have 4 voters; an even number survives no more failures than 3\n",
-		"cluster upgrade":                `{"cluster_version":12,"held":false}` + "\n",
-		"cluster upgrade --hold -o text": "cluster version 12 stays active until 'cairn cluster upgrade'\n",
+		"cluster upgrade":                `{"cluster_version":13,"held":false}` + "\n",
+		"cluster upgrade --hold -o text": "cluster version 13 stays active until 'cairn cluster upgrade'\n",
 		"cluster transfer":               `{"leader":"node-1"}` + "\n",
 		"cluster transfer node-1 -otext": "node-1 is the leader\n",
 		"cluster remove node-2":          `{"removed":"node-2","server":"node-2~5f3a01bc"}` + "\n",
