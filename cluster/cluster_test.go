@@ -194,6 +194,9 @@ func (c *testCluster) config(i int) Config {
 
 func (c *testCluster) start(i int) {
 	c.t.Helper()
+	if snaps, ok := c.snaps[i].(*memSnapshots); ok {
+		snaps.machine = c.machines[i]
+	}
 	n, err := Start(context.Background(), c.config(i), c.machines[i], c.snaps[i])
 	if err != nil {
 		c.t.Fatalf("start %s: %v", nodeID(i), err)

@@ -53,7 +53,8 @@
 //	replay.go                     nothing is applied after a restart until a leader is found
 //	membership/change.go          configuration changes that stay queued across elections
 //	storage/leaderwrites.go       the leader counts itself towards the quorum once StoreLogs returns
-//	storage/raftstores.go         logs that end before the snapshot or conflict with it
+//	storage/raftlog.go            logs that end before the snapshot or conflict with it
+//	wire/held.go                  requests that arrive late or twice
 //	storage/stable.go             votes that are written in two steps
 //	storage/wal.go                a crash while raft-wal rotates to a new file
 //	wire/leadertransport.go       followers that commit stale entries, or get no messages for seconds

@@ -1,10 +1,10 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -24,27 +24,11 @@ type replica struct {
 	stats   *metrics
 	timer   *health.Stopwatch
 	changed func() // called when the cluster version may have changed
-
-	installed install   // the last installed snapshot; Raft's FSM goroutine owns this and the next two fields
-	begun     time.Time // when the last snapshot install began
-	again     int       // number of times the same snapshot was reinstalled with no entry in between
+	// installed is storage.RaftLog.Installed. It is set before Raft starts.
+	installed func(end storage.EntryID) error
 }
-
-// maxAgain is how many consecutive reinstalls of the same snapshot are tolerated. Some are normal, because the leader
-// resends a snapshot if the response was lost.
-const maxAgain = 3
-
-// answerTimeout is how long leaders running older releases wait for a snapshot install before resending it. A repeat
-// after this time does not indicate a mismatched log.
-const answerTimeout = 10 * time.Second
 
 var _ raft.BatchingFSM = (*replica)(nil)
-
-// install identifies an installed snapshot.
-type install struct {
-	index, term uint64
-	stores      uint64 // number of Raft log writes before the install
-}
 
 // Apply applies one entry.
 func (r *replica) Apply(l *raft.Log) any { return r.ApplyBatch([]*raft.Log{l})[0] }
@@ -89,32 +73,27 @@ func (r *replica) Snapshot() (raft.FSMSnapshot, error) {
 	return r.StateMachine.Snapshot()
 }
 
-// Restore installs a snapshot from the leader. If the same snapshot arrives repeatedly with no entry in between, this
-// node's Raft log conflicts with it and the leader would resend it forever (hashicorp/raft#697). Restore then fails the
-// node, and the next start repairs the log.
+// Restore installs a snapshot from the leader, and empties the Raft log that it replaces. Any error is fatal, because the
+// snapshot is already stored. The next start completes the install.
 func (r *replica) Restore(source io.ReadCloser) error {
 	if err := r.fatal.Check(); err != nil {
 		return err
 	}
-	next := install{stores: r.log.Stores.Load()}
-	again := 0
-	begun := time.Now()
-	if meta, ok := wire.SnapshotMeta(source); ok {
-		next.index, next.term = meta.Index, meta.Term
-		if next == r.installed && begun.Sub(r.begun) < answerTimeout {
-			again = r.again + 1
-		}
-		if again > maxAgain {
-			return r.fatal.Fail(fmt.Errorf("the snapshot of index %d, term %d came %d times in a row", meta.Index, meta.Term, again+1))
-		}
-	}
-	if err := r.StateMachine.Restore(source); err != nil {
+	if err := r.install(source); err != nil {
 		return r.fatal.Fail(fmt.Errorf("install a snapshot: %w", err))
 	}
 	r.changed()
 	r.stats.installs.Inc()
-	r.installed = next
-	r.again = again
-	r.begun = begun
 	return nil
+}
+
+func (r *replica) install(source io.ReadCloser) error {
+	meta, ok := wire.SnapshotMeta(source)
+	if !ok {
+		return errors.New("its index and term are unknown")
+	}
+	if err := r.StateMachine.Restore(source); err != nil {
+		return err
+	}
+	return r.installed(storage.EntryID{Term: meta.Term, Index: meta.Index})
 }

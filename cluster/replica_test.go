@@ -10,7 +10,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"cairn/cluster/clustertest"
 	"cairn/cluster/health"
 	"cairn/cluster/storage"
 	"cairn/cluster/wire"
@@ -62,52 +61,6 @@ func TestReplica_ApplyError(t *testing.T) {
 	}
 	if _, err := r.Snapshot(); !errors.Is(err, errEnded) {
 		t.Errorf("takes a snapshot that Raft thinks has entry 9: %v", err)
-	}
-}
-
-// wrapped is a snapshot in the form in which Raft passes it to Restore.
-type wrapped struct{ io.ReadCloser }
-
-func (w wrapped) WrappedReadCloser() io.ReadCloser { return w.ReadCloser }
-
-// A node may be sent the same snapshot again if its response was lost. Too many repeats in a row are a fatal error.
-func TestReplica_SameSnapshotAgain(t *testing.T) {
-	r, _, f := newTestReplica()
-	snaps := &storage.RaftSnapshots{SnapshotStore: raft.NewInmemSnapshotStore(), Stable: &storage.Stable{Under: raft.NewInmemStore(), Fatal: f.fatal}}
-	install := func(index uint64) error {
-		clustertest.TakeSnapshot(t, snaps, index, 2, "{}")
-		list, err := snaps.List()
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, source, err := snaps.Open(list[0].ID)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return r.Restore(wrapped{source})
-	}
-	for i, index := range []uint64{10, 20, 10} {
-		if err := install(index); err != nil {
-			t.Fatalf("install %d: %v", i, err)
-		}
-	}
-	r.log.Stores.Add(1) // an entry was written after the snapshot
-	if err := install(10); err != nil {
-		t.Fatalf("again, after an entry: %v", err)
-	}
-	for i := range 2 * maxAgain {
-		r.begun = r.begun.Add(-answerTimeout) // the install takes longer than the leader waits
-		if err := install(10); err != nil {
-			t.Fatalf("again, slowly, time %d: %v", i+1, err)
-		}
-	}
-	for i := range maxAgain {
-		if err := install(10); err != nil {
-			t.Fatalf("again, time %d: %v", i+1, err)
-		}
-	}
-	if err := install(10); err == nil || !strings.Contains(err.Error(), "5 times in a row") || len(f.errs()) != 1 {
-		t.Errorf("once more: %v, fatal errors %v", err, f.errs())
 	}
 }
 

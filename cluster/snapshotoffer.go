@@ -11,6 +11,7 @@ import (
 
 	"cairn/cluster/membership"
 	"cairn/cluster/wire"
+	"cairn/snapshot"
 )
 
 // Raft normally sends a snapshot as one stream from the leader. The follower's Raft is blocked meanwhile, and every
@@ -61,12 +62,24 @@ func (n *Node) serveOffer(_ context.Context, o Offer) (Preparation, error) {
 		// The offer is for a replaced server that had this address and is still a member. Accepting it would restart
 		// this node's own download at every poll.
 		return Preparation{Error: "another server is at its address: " + n.cfg.NodeID}, nil
+	case n.holdsSnapshot(o.Snapshot):
+		return Preparation{Ready: true}, nil // the install needs no files, because this node only acknowledges it
 	case !n.members.AcceptsEntries():
 		return Preparation{Error: "its disk is full"}, nil
 	case n.cfg.Preparer == nil:
 		return Preparation{Stream: true}, nil
 	}
 	return n.cfg.Preparer.Offered(o), nil
+}
+
+// holdsSnapshot reports whether this node is known to have all entries that a snapshot covers.
+func (n *Node) holdsSnapshot(id string) bool {
+	index, term, ok := snapshot.LastEntry(id)
+	if !ok {
+		return false
+	}
+	held, err := n.held.Holds(index, term)
+	return err == nil && held // the install reads the entry again, and reports an error
 }
 
 // offer asks a server to download a snapshot, and polls its progress. It returns true when the server has all files,

@@ -120,7 +120,7 @@ func newOffering(t *testing.T, service wire.Service) *offering {
 func answering(p Preparer) wire.Service { return answeringAs("me", p) }
 
 func answeringAs(id string, p Preparer) wire.Service {
-	n := &Node{cfg: Config{Members: Members{NodeID: id}, Preparer: p}, members: &fixedMembers{}}
+	n := &Node{cfg: Config{Members: Members{NodeID: id}, Preparer: p}, members: &fixedMembers{}, held: heldUpTo(0)}
 	server := wire.Server{}
 	wire.HandleJSON(server, callOffer, n.serveOffer)
 	return server.Serve
@@ -367,5 +367,26 @@ func TestOffer_ServesOnlyOffers(t *testing.T) {
 	}
 	if n := len(p.got()); n > 0 {
 		t.Errorf("%d offers came through", n)
+	}
+}
+
+// heldUpTo holds the entries of term 2 up to an index.
+type heldUpTo uint64
+
+func (heldUpTo) Horizon() (uint64, error) { return 0, nil }
+
+func (h heldUpTo) Holds(index, term uint64) (bool, error) {
+	return index <= uint64(h) && term == 2, nil
+}
+
+// A node downloads nothing for a snapshot whose entries it already has. Its download would refuse an older one forever.
+func TestOffer_HeldSnapshot(t *testing.T) {
+	for id, held := range map[string]bool{"2-9-1": true, "2-10-1": false, "3-9-1": false, "2-9": false} {
+		downloads := &preparer{answers: []Preparation{{Known: true}}}
+		n := &Node{cfg: Config{Preparer: downloads}, members: &fixedMembers{}, held: heldUpTo(9)}
+		got, err := n.serveOffer(t.Context(), Offer{Snapshot: id})
+		if err != nil || got.Ready != held || (len(downloads.got()) == 0) != held {
+			t.Errorf("offer of %s: got %+v and error %v after %d downloads, want ready without a download: %t", id, got, err, len(downloads.got()), held)
+		}
 	}
 }

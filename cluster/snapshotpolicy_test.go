@@ -157,8 +157,8 @@ func TestCompact_SnapshotBehindTheLog(t *testing.T) {
 		if err := c.nodes[behind].ReadIndex(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if got := c.machines[behind].events(); len(got) != 3 || c.machines[behind].restores != 1 {
-			t.Errorf("it has %v after %d installs", got, c.machines[behind].restores)
+		if got := c.machines[behind].events(); len(got) != 3 || c.machines[behind].restores != 0 {
+			t.Errorf("it has %v after %d installs, want three events without an install", got, c.machines[behind].restores)
 		}
 	})
 }

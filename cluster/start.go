@@ -229,7 +229,9 @@ func (n *Node) startRaft(_ context.Context, snaps storage.Snapshots) error {
 	n.remoteReads = newReadRounds(n.ending, n.running.Go, n.readRemote)
 	n.remoteReads.mayOverlap = func() bool { return n.sm.ClusterVersion() >= event.ClusterVersionConcurrentReads }
 	logs, stable, shown := n.stores.ForRaft(snaps, n.replayed, func() uint64 { index, _ := n.sm.Applied(); return index })
-	votes := wire.NewVoteTransport(n.network.Transport(), n.members, n.noteVote)
+	n.held = logs
+	n.machine.installed = logs.Installed
+	votes := wire.NewVoteTransport(n.network.Transport(), n.members, logs, n.noteVote)
 	votes.Unfit = n.health.Unfit
 	transport := &wire.LeaderTransport{
 		Transport: votes, Written: n.log.Written, Replicates: n.replicates, HasSpace: n.members.HasSpace, Commits: &n.commits,

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -81,21 +80,27 @@ func folderName(term, index, number uint64) string {
 	return fmt.Sprintf("%d-%d-%d", term, index, number)
 }
 
+// parseFolderName is the inverse of folderName. ok is false if name is not a snapshot name.
+func parseFolderName(name string) (term, index, number uint64, ok bool) {
+	_, err := fmt.Sscanf(name, "%d-%d-%d", &term, &index, &number)
+	return term, index, number, err == nil && folderName(term, index, number) == name
+}
+
 // folderNumber returns the sequence number in a snapshot directory name, which distinguishes snapshots at the same Raft
 // index. ok is false if name is not a snapshot name.
 func folderNumber(name string) (number uint64, ok bool) {
-	parts := strings.Split(name, "-")
-	if len(parts) != 3 {
+	_, _, number, ok = parseFolderName(name)
+	if !ok {
 		return 0, false
 	}
-	var n [3]uint64
-	for i, p := range parts {
-		var err error
-		if n[i], err = strconv.ParseUint(p, 10, 64); err != nil {
-			return 0, false
-		}
-	}
-	return n[2], folderName(n[0], n[1], n[2]) == name
+	return number, true
+}
+
+// LastEntry returns the Raft index and term of the last entry that a snapshot covers, given its ID in the Store of any node.
+// ok is false if id is not such an ID.
+func LastEntry(id string) (index, term uint64, ok bool) {
+	term, index, _, ok = parseFolderName(id)
+	return index, term, ok
 }
 
 // scanFolders returns the complete snapshots in dir, newest first, and the names of unfinished ones. A corrupt snapshot

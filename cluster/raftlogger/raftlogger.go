@@ -30,6 +30,7 @@ var usual = map[string]bool{
 	"failed to get previous log":                             true,
 	"appendEntries rejected, sending older logs":             true,
 	"peer has newer term, stopping replication":              true,
+	"skipping application of old log":                        true,
 
 	// Logged in every election. Package cluster logs leadership changes and their causes itself.
 	"failed to contact quorum of nodes, stepping down":  true,
@@ -57,7 +58,7 @@ func New(to *slog.Logger, name string) hclog.Logger {
 }
 
 func (l *raftLogger) log(level slog.Level, msg string, args []any) {
-	if usual[msg] || slices.ContainsFunc(args, isClosed) {
+	if usual[msg] || slices.ContainsFunc(args, isHarmless) {
 		level = slog.LevelDebug
 	}
 	if !l.to.Enabled(context.Background(), level) {
@@ -73,10 +74,14 @@ func (l *raftLogger) log(level slog.Level, msg string, args []any) {
 	l.to.Log(context.Background(), level, msg, args...)
 }
 
-// isClosed reports whether arg is the error of a locally closed connection, which is normal during shutdown.
-func isClosed(arg any) bool {
+// ErrHarmless marks an error that makes Raft abandon work that is not needed. Lines with such an error are logged at debug level.
+var ErrHarmless = errors.New("no action is needed")
+
+// isHarmless reports whether arg is marked as harmless, or is the error of a locally closed connection, which is normal during
+// shutdown.
+func isHarmless(arg any) bool {
 	err, ok := arg.(error)
-	return ok && errors.Is(err, net.ErrClosed)
+	return ok && (errors.Is(err, ErrHarmless) || errors.Is(err, net.ErrClosed))
 }
 
 // Trace logs below debug.

@@ -230,11 +230,11 @@ func TestOpen_CorruptDatabase(t *testing.T) {
 
 // Reading a corrupt entry stops the node. Otherwise Raft would retry the read forever, and the follower that needs the
 // entry would never catch up.
-func TestRaftLogs_CorruptEntryIsFatal(t *testing.T) {
+func TestRaftLog_CorruptEntryIsFatal(t *testing.T) {
 	store, fatal, entry := raft.NewInmemStore(), &endings{}, sealedEntry(1, 10)
 	entry.Data[0] ^= 1
 	succeed(t, store.StoreLog(entry))
-	l := raftLogs{Cache: NewCache(&Log{under: store}, 0), stable: &Stable{Fatal: fatal}}
+	l := newRaftLog(NewCache(&Log{under: store}, 0), &Stable{Fatal: fatal}, EntryID{}, nil)
 	if err := l.GetLog(1, new(raft.Log)); !asksToRejoin(err) || fatal.Check() == nil {
 		t.Errorf("got %v, want a fatal error", err)
 	}

@@ -54,6 +54,8 @@ func TestLeaderWrites_Asynchronous(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s, c, store := leading(t)
+				writes := 0
+				s.stored = func(int, int64, time.Duration) { writes++ }
 				for _, logs := range [][]*raft.Log{commands(1, 2), commands(3, 4), commands(5, 5)} {
 					if err := c.StoreLogs(logs); err != nil {
 						t.Fatal(err)
@@ -85,7 +87,7 @@ func TestLeaderWrites_Asynchronous(t *testing.T) {
 				if last, _ := store.LastIndex(); err != nil || last < 2 || s.Written() < math.MaxUint64-1 {
 					t.Errorf("the end is %v; the disk has %d entries, written up to %d", err, last, s.Written())
 				}
-				if writes := s.Stores.Load(); writes > 3 {
+				if writes > 3 {
 					t.Errorf("%d writes, though two waited together", writes)
 				}
 			})

@@ -35,9 +35,8 @@ type Log struct {
 	diskSpace *diskSpace
 	mark      *acknowledged
 
-	Stores atomic.Uint64 // number of successful writes
-	pace   pace
-	Sizes  Sizes
+	pace  pace
+	Sizes Sizes
 
 	writeError atomic.Pointer[error] // nil unless the latest call of StoreLogs failed
 	cut        atomic.Bool           // the log's tail was truncated, and nothing has been written since
@@ -184,7 +183,6 @@ func (s *Log) write(logs []*raft.Log, refusable bool) error {
 	now := time.Now()
 	s.pace.note(now, now.Sub(start), bytes)
 	s.stored(len(logs), bytes, now.Sub(start))
-	s.Stores.Add(1)
 	for _, l := range logs {
 		s.Sizes.add(l.Index, logSize(l))
 	}

@@ -16,17 +16,14 @@ type WAL struct {
 	files *files
 }
 
-// GetLog reads an entry. raft-wal serves compacted entries until their file is sealed, which spares a lagging follower a
-// snapshot. An empty follower must get the snapshot, however, because only then can it reuse its segments after a rejoin.
+// GetLog reads an entry. Unlike raft-wal, it does not serve deleted entries whose file is still unsealed.
 func (w *WAL) GetLog(index uint64, l *raft.Log) error {
-	if index == 1 {
-		first, err := w.FirstIndex()
-		if err != nil {
-			return err
-		}
-		if first > index {
-			return raft.ErrLogNotFound
-		}
+	first, err := w.FirstIndex()
+	if err != nil {
+		return err
+	}
+	if index < first {
+		return raft.ErrLogNotFound
 	}
 	return w.WAL.GetLog(index, l)
 }

@@ -117,15 +117,17 @@ func TestWAL_RotateTorn(t *testing.T) {
 	}
 }
 
-// Raft sends a snapshot to an empty follower only if it cannot read the first entry.
-func TestWAL_HidesCompactedFirstEntry(t *testing.T) {
+// Compacted entries are not served, although their file is still unsealed.
+func TestWAL_HidesCompactedEntries(t *testing.T) {
 	wal := openWithRotate(t, t.TempDir(), &memMeta{})
 	defer wal.Close()
 	store(t, wal, 1, 5)
 	if err := errors.Join(wal.GetLog(1, new(raft.Log)), wal.DeleteRange(1, 2)); err != nil {
 		t.Fatal(err)
 	}
-	if err := wal.GetLog(1, new(raft.Log)); !errors.Is(err, raft.ErrLogNotFound) {
-		t.Errorf("GetLog(1) after compaction = %v, want %v", err, raft.ErrLogNotFound)
+	for index, want := range map[uint64]error{1: raft.ErrLogNotFound, 2: raft.ErrLogNotFound, 3: nil} {
+		if err := wal.GetLog(index, new(raft.Log)); !errors.Is(err, want) {
+			t.Errorf("GetLog(%d) after compaction = %v, want %v", index, err, want)
+		}
 	}
 }

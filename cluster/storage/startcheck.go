@@ -80,6 +80,7 @@ func (s *Stores) Prepare(sm StateMachine, snaps Snapshots) (*raft.SnapshotMeta, 
 		return nil, err
 	}
 	s.appliedBefore = max(f.durable, f.tail)
+	s.snapshotEnd = EntryID{f.snapshot.Term, f.snapshot.Index}
 	if err := f.scan(s); err != nil {
 		return nil, err
 	}

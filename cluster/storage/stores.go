@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"slices"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -71,9 +70,10 @@ type Stores struct {
 	stable        *Stable
 	tail          *tailFS
 	Close         func() error
-	Corrected     int    // number of files in which Open corrected a flipped bit
-	appliedBefore uint64 // index up to which the node had applied entries before this start; set by Prepare
-	checksummed   bool   // AddChecksums has nothing left to do
+	Corrected     int     // number of files in which Open corrected a flipped bit
+	appliedBefore uint64  // index up to which the node had applied entries before this start; set by Prepare
+	snapshotEnd   EntryID // last entry of the newest snapshot at startup; set by Prepare
+	checksummed   bool    // AddChecksums has nothing left to do
 }
 
 // Open opens Raft's files, or uses the given stores.
@@ -208,17 +208,14 @@ func (o *Options) checkParts() error {
 }
 
 // ForRaft returns the stores to pass to the Raft library. replayed is the result of Prepare.
-func (s *Stores) ForRaft(
-	snaps raft.SnapshotStore,
-	replayed *raft.SnapshotMeta,
-	applied func() uint64,
-) (raft.LogStore, raft.StableStore, raft.SnapshotStore) {
-	shown := &RaftSnapshots{SnapshotStore: snaps, Stable: s.stable, Ending: s.options.Ending}
-	shown.applied.Store(replayed)
+func (s *Stores) ForRaft(snaps raft.SnapshotStore, replayed *raft.SnapshotMeta, applied func() uint64) (*RaftLog, raft.StableStore, raft.SnapshotStore) {
 	// Entries applied before the restart are committed, even if Cut removed their events and they have not been
 	// reapplied yet.
 	everApplied := func() uint64 { return max(s.appliedBefore, applied()) }
-	return raftLogs{s.Cache, snaps, s.stable, everApplied, new(atomic.Uint64)}, s.stable, shown
+	log := newRaftLog(s.Cache, s.stable, s.snapshotEnd, everApplied)
+	shown := &RaftSnapshots{SnapshotStore: snaps, log: log, ending: s.options.Ending}
+	shown.applied.Store(replayed)
+	return log, s.stable, shown
 }
 
 // OnVote sets a function that is called after each write of a term or a vote, with the time that it

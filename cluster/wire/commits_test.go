@@ -97,7 +97,7 @@ func TestCommits(t *testing.T) {
 func TestVoteTransport_CommitFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		under := &queuedTransport{calls: make(chan raft.RPC)}
-		v := NewVoteTransport(under, &contacts{map[string]bool{"b~1": true}, new(int)}, nil)
+		v := NewVoteTransport(under, &contacts{map[string]bool{"b~1": true}, new(int)}, heldRange{}, nil)
 		end := make(chan struct{})
 		defer close(end)
 		go v.Guard(end, following{"b~1", 3}, time.Millisecond)

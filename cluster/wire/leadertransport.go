@@ -187,7 +187,8 @@ func limit(args *raft.AppendEntriesRequest, maxBytes int, written uint64) {
 
 // afterInstall returns a copy of args that skips the follower's check of the previous entry. If a follower's log ended
 // at the snapshot's index with a conflicting entry, it still remembers that entry after the install. It would then
-// reject the next entries and receive the same snapshot forever (hashicorp/raft#697).
+// reject the next entries and receive the same snapshot forever (hashicorp/raft#697). Only followers of release 0.10 and
+// earlier need this, because later ones skip that check themselves (skipCompacted).
 func afterInstall(args *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	m := *args
 	m.PrevLogEntry, m.PrevLogTerm = 0, 0

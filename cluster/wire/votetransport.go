@@ -19,12 +19,15 @@ import (
 // server with an empty disk may appear later. VoteTransport therefore prefixes the candidate's address with its server
 // ID.
 //
+// It acknowledges the entries and snapshots that this server already holds (held.go).
+//
 // It lets this server start elections itself (campaign.go). Finally, it bypasses two of the library's reasons for denying a vote,
 // which could leave a cluster leaderless forever (see admit).
 type VoteTransport struct {
 	Transport
 	Contacts
 	Unfit Unfit
+	held  Held
 	calls chan raft.RPC
 	voted func(took time.Duration)
 
@@ -71,8 +74,8 @@ type Contacts interface {
 
 // NewVoteTransport returns a VoteTransport. Raft receives requests only while Guard is running. voted is called with
 // the latency of each RequestVote response.
-func NewVoteTransport(t Transport, known Contacts, voted func(took time.Duration)) *VoteTransport {
-	return &VoteTransport{Transport: t, Contacts: known, calls: make(chan raft.RPC), voted: voted}
+func NewVoteTransport(t Transport, known Contacts, held Held, voted func(took time.Duration)) *VoteTransport {
+	return &VoteTransport{Transport: t, Contacts: known, held: held, calls: make(chan raft.RPC), voted: voted}
 }
 
 // errNoHandshake rejects votes and entries until the two servers have completed the membership handshake.
@@ -167,6 +170,12 @@ func (t *VoteTransport) Guard(end <-chan struct{}, r Follower, patience time.Dur
 			if isPlanned := len(c.ID) > 0; isPlanned { // see RequestElection
 				t.transferTerm.Store(electionTerm)
 			}
+		case *raft.InstallSnapshotRequest:
+			rpc.Reader = &unlessHeld{stream: rpc.Reader, held: t.held, request: c}
+			fromRaft := make(chan raft.RPCResponse, 1)
+			toLeader := rpc.RespChan
+			rpc.RespChan = fromRaft
+			waiting.Go(func() { relayInstall(fromRaft, toLeader, end) })
 		case *raft.AppendEntriesRequest:
 			if !t.AcceptsLeader(string(c.ID)) {
 				rpc.Respond(&raft.AppendEntriesResponse{}, errNoHandshake)
@@ -179,6 +188,8 @@ func (t *VoteTransport) Guard(end <-chan struct{}, r Follower, patience time.Dur
 			if c.Term >= r.CurrentTerm() {
 				t.NoteLeaderContact()
 			}
+			c = skipCompacted(c, t.held)
+			rpc.Command = c
 			if len(c.Entries) > 0 && !t.AcceptsEntries() {
 				rpc.Respond(&raft.AppendEntriesResponse{}, errNoSpace)
 				continue

@@ -57,7 +57,7 @@ func (noServers) Configuration() raft.Configuration { return raft.Configuration{
 // messages wait for Raft.
 func TestVoteTransport_RaftIsBusy(t *testing.T) {
 	under := &queuedTransport{calls: make(chan raft.RPC)}
-	v := NewVoteTransport(under, &contacts{map[string]bool{"b~1": true, "c~1": true}, new(int)}, nil)
+	v := NewVoteTransport(under, &contacts{map[string]bool{"b~1": true, "c~1": true}, new(int)}, heldRange{}, nil)
 	end, ended := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -103,7 +103,7 @@ func TestVoteTransport(t *testing.T) {
 	under := &queuedTransport{calls: make(chan raft.RPC)}
 	met := map[string]bool{}
 	handshakes, votes := 0, 0
-	v := NewVoteTransport(under, &contacts{met, &handshakes}, func(time.Duration) { votes++ })
+	v := NewVoteTransport(under, &contacts{met, &handshakes}, heldRange{}, func(time.Duration) { votes++ })
 	end, ended := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
