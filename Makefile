@@ -20,6 +20,7 @@ DESTDIR   ?=
 SEED      ?= 1
 SEEDS     ?= 1000
 SIMFLAGS  ?=
+VOTERS    ?= 3
 JEPSENFLAGS ?=
 RELEASESFLAGS ?=
 SALVAGEFLAGS ?=
@@ -48,7 +49,7 @@ RACE_ALL := $(RACE) ./server/... ./feature/rows/... ./feature/removal ./httpapi/
 	./jepsen-lite/disk ./jepsen-lite/workload
 
 .DEFAULT_GOAL := help
-.PHONY: help build install dist site image run test stress soak modules race generate lint lint-source lint-tools lint-analysis consistency fuzz bench bench-peers bench-scale jepsen releases salvage sim torture kubernetes check clean
+.PHONY: help build install dist site image run test stress soak modules race generate lint lint-source lint-tools lint-analysis consistency fuzz bench bench-peers bench-scale jepsen releases salvage models sim torture kubernetes check clean
 
 help: ## show this list
 	@echo 'make TARGET'
@@ -206,6 +207,11 @@ releases: build ## check that random schema releases change no business result (
 
 salvage: build ## damage the files of real nodes, and check that intact events can be recovered (options in SALVAGEFLAGS)
 	go run ./jepsen-lite/salvage $(SALVAGEFLAGS)
+
+models: ## check Raft's invariants in SEEDS runs of the cluster model and ten times as many of the follower model, starting at seed SEED
+	go test -vet=off -ldflags=-s -c -o bin/models.test ./cluster
+	cd cluster && GOGC=400 ../bin/models.test -test.run '^TestFollowerModel$$' -test.v -test.timeout 0 -model.seed $(SEED) -model.seeds $(SEEDS)0
+	cd cluster && GOGC=400 ../bin/models.test -test.run '^TestClusterModel$$' -test.v -test.timeout 0 -model.seed $(SEED) -model.seeds $(SEEDS) -model.voters $(VOTERS)
 
 sim: ## simulate failures of SEEDS clusters in virtual time, starting at seed SEED
 	go test -vet=off -ldflags=-s -c -o bin/sim.test ./jepsen-lite/sim

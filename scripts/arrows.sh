@@ -23,6 +23,7 @@ allowed() {
     cluster/clustertest | cluster/raftlogger) ;;
     cluster/wire) echo internal snapshot cluster/raftlogger ;;
     cluster/storage) echo internal cluster/raftlogger ;;
+    cluster/raftdisk) echo snapshot cluster/storage ;; # Raft's stores for the models and the simulation
     cluster/health) echo internal cluster/wire ;;
     cluster/membership) echo event internal fsm/access cluster/wire cluster/health ;;
     cluster) echo event internal snapshot cluster/raftlogger cluster/wire cluster/storage cluster/membership cluster/health ;;

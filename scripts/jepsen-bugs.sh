@@ -1,16 +1,19 @@
 #!/usr/bin/env bash
 # Builds the mistakes of jepsen-lite/mistakes into the nodes, one after the other, and
 # checks that the run is called invalid. Takes a quarter of an hour.
-# Arguments: names of mistakes, to try only these.
+# Arguments: names of mistakes, to try only these. With -test, it tries only those that a model or a directed test must find,
+# which takes a minute.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export CGO_ENABLED=0 GOFLAGS=-trimpath # as in the Makefile, so that nothing is compiled twice
-mkdir -p bin
-go build -o bin/jepsen-lite ./jepsen-lite
 out=$(mktemp -d)
 export JEPSEN_LITE_BINARY=$out/cairn-node # one program has all mistakes
 overlay=$(go run ./jepsen-lite/mistakes/overlay "$out/mistakes")
-go build -overlay "$overlay" -o "$JEPSEN_LITE_BINARY" ./cmd/node
+if [ "$*" != -test ]; then
+  mkdir -p bin
+  go build -o bin/jepsen-lite ./jepsen-lite
+  go build -overlay "$overlay" -o "$JEPSEN_LITE_BINARY" ./cmd/node
+fi
 failed=0
 
 # real NAME FLAGS…: runs real nodes, and prints the checkers that found the mistake.
@@ -47,12 +50,25 @@ imported() {
   sed -n 's|^ *--- FAIL: TestHistory_BesideLiveTraffic/\([a-z]*\) .*|\1|p' "$out/$1.txt" | sort
 }
 
+# tested NAME -test PACKAGE TEST FLAGS…: the same for a model or a directed test, which must fail for a reason of its own.
+tested() {
+  local program=$out/${3//\//-}.test
+  [ -x "$program" ] || go test -vet=off -ldflags=-s -overlay "$overlay" -c -o "$program" "./$3"
+  (cd "$3" && CAIRN_FAULT_BUG=$1 TEST_PART=all GOGC=400 "$program" -test.run "^$4\$" "${@:5}") >"$out/$1.txt" 2>&1 && return
+  if [[ $4 == *Model ]]; then
+    sed -n 's/^ *violation in //p' "$out/$1.txt"
+  else
+    sed -n 's/^--- FAIL: \([^ ]*\).*/\1/p' "$out/$1.txt"
+  fi
+}
+
 # try NAME FLAGS…: a run that must be invalid.
 try() {
   local run=real begun=$SECONDS found
   [ "$2" != -seeds ] || run=simulated
   [ "$2" != -drill ] || run=drilled
   [ "$2" != -import ] || run=imported
+  [ "$2" != -test ] || run=tested
   # What found it, but for "meaning": so short a run may not mean much.
   found=$($run "$@" | sed /meaning/d | paste -sd, -)
   printf '%-16s %-42s %3d s  %s\n' "$1" "${*:2}" $((SECONDS - begun)) "${found:-NOT FOUND, see $out/$1.txt}"
@@ -63,7 +79,7 @@ wanted() { [ $# = 1 ] || [[ " ${*:2} " == *" $1 "* ]]; }
 
 while read -r name flags; do
   # shellcheck disable=SC2086 # several flags
-  if wanted "$name" "$@"; then try "$name" $flags </dev/null; fi
+  if wanted "$name" "$@" || [[ $* == -test && $flags == -test* ]]; then try "$name" $flags </dev/null; fi
 done <<'TRIES'
 early-ack -nodes 5 -workload append,retry,streams -nemesis partition -time 45s
 skip-fsync -nodes 3 -nemesis power -time 30s
@@ -116,5 +132,19 @@ no-conditions -drill --time 10s
 double-retry -drill --time 10s
 stale-reads -drill --time 20s --rate 500
 skip-at-live -drill --time 20s --rate 200
+late-snapshot -test cluster TestFollowerModel
+refused-snapshot -test cluster TestFollowerModel
+refused-entries -test cluster TestFollowerModel
+deleted-servers -test cluster TestFollowerModel
+repeated-exit -test cluster TestFollowerModel
+kept-conflicts -test cluster TestFollowerModel
+failed-install -test cluster TestFollowerModel
+covered-entries -test cluster TestFollowerModel
+early-commit -test cluster TestClusterModel
+skip-fsync -test cluster TestClusterModel
+stale-reads -test cluster TestClusterModel
+no-read-round -test cluster TestClusterModel -model.seeds 2000
+hasty-stepdown -test cluster/storage TestLeaderWrites_Asynchronous
+uncapped-commit -test cluster/wire TestLeaderTransport_Limits
 TRIES
 exit $failed

@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 oldest=3bebbd0a # release 0.6, from which the round skip-releases upgrades; CHANGELOG.md names it
-known=(damage sim upgrade skip-releases recover amnesia all zones decisions releases releases-upgrade salvage erasure overstay partial slow bug)
+known=(damage models sim upgrade skip-releases recover amnesia all zones decisions releases releases-upgrade salvage erasure overstay late partial slow bug)
 rounds=("${@:3}")
 [ ${#rounds[@]} != 0 ] || rounds=("${known[@]}")
 for round in "${rounds[@]}"; do
@@ -37,7 +37,8 @@ plan() {
     slow) command=("${real[@]}" -workload 'append,erasure' -nemesis none -time 20s -partial "${slow[$2 % ${#slow[@]}]}") ;;
     erasure) command=("${sim[@]}" SEEDS=12 SIMFLAGS=-test.run=TestErasure) ;;
     sim) command=("${sim[@]}" SEEDS=16) ;;
-    amnesia | overstay) command=("${sim[@]}" SEEDS=4 "SIMFLAGS=-fault=$1") ;;
+    models) command=(make models "SEED=$2" SEEDS=1500 "VOTERS=$(($2 % 3 ? 3 : 5))") ;;
+    amnesia | overstay | late) command=("${sim[@]}" SEEDS=4 "SIMFLAGS=-fault=$1") ;;
     bug)
       mapfile -t bugs < <(bin/jepsen-lite -bug list | cut -d ' ' -f 1)
       command=(scripts/jepsen-bugs.sh "${bugs[$2 % ${#bugs[@]}]}")

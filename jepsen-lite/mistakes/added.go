@@ -75,6 +75,32 @@ func forgetTail(wal raft.LogStore) error {
 }
 `
 
+const serversAfter = `import (
+	"errors"
+
+	"github.com/hashicorp/raft"
+)
+
+// HasServersAfter reports whether the log has a change of servers after an index.
+func (l *RaftLog) HasServersAfter(index uint64) bool {
+	var e raft.Log
+	for l.Cache.GetLog(index+1, &e) == nil {
+		if e.Type == raft.LogConfiguration {
+			return true
+		}
+		index++
+	}
+	return false
+}
+
+// ExitForServersAfter stops the node if it does.
+func (l *RaftLog) ExitForServersAfter(index uint64) {
+	if l.HasServersAfter(index) {
+		_ = l.stable.Fatal.Fail(errors.New("restart the node, so that it reads its list of servers again"))
+	}
+}
+`
+
 const ownClock = `import "time"
 
 func ownClock() int64 { return time.Now().UnixNano() }

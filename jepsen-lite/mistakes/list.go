@@ -207,4 +207,51 @@ var all = []Mistake{
 		old: `return s.pendingWrites.wait(index)`,
 		new: `if WRONG { return nil }; OLD`,
 	}}},
+	{"hasty-stepdown", "a deposed leader votes before its entries are on its disk", []patch{{
+		old: `_ = s.pendingWrites.wait(math.MaxUint64 - 1)`,
+		new: `if WRONG { return }; OLD`,
+	}}},
+	{"uncapped-commit", "a request lets a follower commit entries beyond those that it has matched", []patch{{
+		old: `args.LeaderCommitIndex = min(args.LeaderCommitIndex, written,`,
+		new: `if WRONG { args.LeaderCommitIndex = min(args.LeaderCommitIndex, written); return }; OLD`,
+	}}},
+	{"late-snapshot", "a follower installs a repeated snapshot again, and deletes the entries after it", []patch{{
+		old: `r.checked = true`,
+		new: `OLD; if horizon, _ := r.held.Horizon(); WRONG && horizon == r.request.LastLogIndex { return r.stream.Read(b) }`,
+	}}},
+	{"refused-snapshot", "a follower refuses a snapshot that is older than its own", []patch{{
+		old: `r.checked = true`,
+		new: `OLD; if horizon, _ := r.held.Horizon(); WRONG && horizon > r.request.LastLogIndex { return 0, io.ErrUnexpectedEOF }`,
+	}}},
+	{"refused-entries", "a follower rejects entries whose predecessor it has compacted", []patch{{
+		old: `rest := *request`,
+		new: `if WRONG { return request }; OLD`,
+	}}},
+	{"deleted-servers", "a follower installs a snapshot over a matching log that has a later change of servers", []patch{{
+		old: `if err == nil && !held {`,
+		new: `if WRONG && r.held.(interface{ HasServersAfter(uint64) bool }).HasServersAfter(r.request.LastLogIndex) { held = false }; OLD`,
+	}, {
+		old:  `func newRaftLog(`,
+		new:  `OLD`,
+		adds: serversAfter,
+	}}},
+	{"repeated-exit", "a follower exits for such a snapshot instead, before it responds", []patch{{
+		old: `if err == nil && !held {`,
+		new: `if WRONG && held { r.held.(interface{ ExitForServersAfter(uint64) }).ExitForServersAfter(r.request.LastLogIndex) }; OLD`,
+	}}},
+	{"kept-conflicts", "an install keeps the conflicting entries after the snapshot, and the log serves the deleted ones", []patch{{
+		old: `l.discarded.Store(last)`,
+		new: `if WRONG && last > end.Index { return l.Cache.DeleteRange(first, end.Index) }; OLD`,
+	}, {
+		old: "if index < first {\n\t\treturn raft.ErrLogNotFound",
+		new: "if index < first && !WRONG {\n\t\treturn raft.ErrLogNotFound",
+	}}},
+	{"failed-install", "a follower continues after a failed install, and takes the stored snapshot for an installed one", []patch{{
+		old: `if s.mayAwaitInstall(id) {`,
+		new: `if list, _ := s.SnapshotStore.List(); WRONG { s.log.base.Store(&EntryID{list[0].Term, list[0].Index}) } else OLD`,
+	}}},
+	{"covered-entries", "a follower stores entries that waited during the install of a snapshot that covers them", []patch{{
+		old: `logs[0].Index <= l.base.Load().Index`,
+		new: `OLD && !WRONG`,
+	}}},
 }
