@@ -47,6 +47,7 @@ func (n *nemesis) amnesia(ctx context.Context) (string, []*host, map[string]int6
 
 	victim.kill(keepUnsynced, n.w.fork())
 	n.w.net.set(n.cutOff(append(lagging, victim)))
+	n.w.durability.noteLost(server)
 	how := []damage.Kind{damage.Bits, damage.Sectors, damage.Truncate}[n.rng.IntN(3)]
 	if err := n.damageLog(victim.fs, how); err != nil {
 		n.w.fail("damage the Raft log of %s: %v", victim.name, err)

@@ -117,6 +117,10 @@ func (e *erasureRun) run() {
 	}
 	e.must(e.awaitReady(formTime))
 	e.must(e.anyNode().ask(formTime, defineErasureLoad))
+	if e.seed%2 == 0 { // a late snapshot or forwarded append may carry erased payloads
+		e.net.stragglers.usual.Store(1)
+		defer e.net.stragglers.usual.Store(0)
+	}
 	var actors sync.WaitGroup
 	defer actors.Wait()
 	ctx, cancel := context.WithCancel(context.Background())

@@ -41,6 +41,7 @@ var faults = []struct {
 	{"ring", "network", 2, (*nemesis).ring},
 	{"pause", "network", 5, (*nemesis).pause},
 	{"slow-net", "network", 3, (*nemesis).slowNet},
+	{"late", "network", 5, (*nemesis).straggle},
 	{"usurp", "network", 2, (*nemesis).usurp},
 	{overstay, "network", 1, (*nemesis).overstay},
 	{"slow-disk", "other", 3, (*nemesis).slowDisk},

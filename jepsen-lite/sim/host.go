@@ -34,7 +34,8 @@ type host struct {
 	stalled atomic.Int64 // number of syncs that took longer because of stall
 	free    atomic.Int64 // bytes available on the disk
 
-	damaged atomic.Bool // a fault has damaged its files, so its node may refuse to start
+	server  atomic.Pointer[string] // the server ID with which its node last started
+	damaged atomic.Bool            // a fault has damaged its files, so its node may refuse to start
 
 	mu   sync.Mutex
 	fs   *crashfs.MemFS // the disk contents from which the node next starts; guarded by mu
@@ -107,6 +108,8 @@ func (h *host) start(fuse int64) {
 	})
 	r.disk.apply = h.awaitApply
 	r.disk.free = &h.free
+	r.disk.beforeStore = h.world.durability.noteStored
+	r.disk.beforeDelete = func(first, last uint64) { h.world.durability.checkDeletion(r, first, last) }
 	r.disk.fuse.Store(fuse)
 	h.run = r
 	h.past.Go(r.live)
@@ -127,6 +130,7 @@ func (r *run) live() {
 		return
 	}
 	r.node = n
+	r.host.server.Store(new(n.Server()))
 	r.up.Store(true)
 	select {
 	case <-r.end.dead:

@@ -35,6 +35,8 @@ type network struct {
 	changed  chan struct{}        // closed and replaced when links or firewall change; guarded by mu
 
 	held, lost, slowed atomic.Int64 // numbers of blocked messages, dropped packets and delayed messages
+	prepared           atomic.Int64 // number of snapshots that were sent without their files
+	stragglers         stragglers
 }
 
 // way is one direction of the link between two addresses.
@@ -293,6 +295,13 @@ func (e *endpoint) Call(ctx context.Context, addr, name string, body []byte) ([]
 	if service == nil {
 		return nil, wire.NotSent(fmt.Errorf("dial %s: %w", addr, errRefused))
 	}
+	fate := e.net.fateOfCall(name)
+	if fate == late || fate == twice {
+		e.callLater(peer.address, name, body)
+	}
+	if fate == late {
+		return nil, fmt.Errorf("call %s at %s: %w", name, addr, errReset)
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type reply struct {
@@ -306,6 +315,9 @@ func (e *endpoint) Call(ctx context.Context, addr, name string, body []byte) ([]
 	}()
 	select {
 	case r := <-got:
+		if fate == responseLost {
+			break
+		}
 		if err := peer.respond(ctx.Done(), e, len(r.body)); err != nil {
 			return nil, fmt.Errorf("call %s at %s: %w", name, addr, err)
 		}

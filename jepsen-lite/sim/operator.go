@@ -95,6 +95,7 @@ func (n *nemesis) rolledBack(ctx context.Context) (string, []*host, map[string]i
 
 // lay replaces the disk of a stopped host.
 func (h *host) lay(fs *crashfs.MemFS) {
+	h.world.durability.noteLost(*h.server.Load())
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.fs = fs

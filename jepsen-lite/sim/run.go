@@ -77,7 +77,12 @@ func Run(o Options) *Result {
 	}
 	result := &Result{Options: o, log: &journal{began: time.Now(), level: o.Level}}
 	w := newWorld(o.Seed, nodes, result.log)
+	watching, stop := context.WithCancel(context.Background())
+	var watcher sync.WaitGroup
+	watcher.Go(func() { w.durability.watch(watching) })
 	h := w.live(o)
+	stop()
+	watcher.Wait()
 	w.stopAll(h)
 	if len(h.Nodes) > 0 {
 		var err error
@@ -88,6 +93,10 @@ func Run(o Options) *Result {
 	}
 	result.Failures = w.failures()
 	result.Totals = w.totals
+	result.Totals[lateRequests] = float64(w.net.stragglers.arrived.Load())
+	result.Totals[lateRequests+" dead"] = float64(w.net.stragglers.ofDead.Load())
+	result.Totals[lateRequests+" snapshot"] = float64(w.net.stragglers.snapshots.Load())
+	result.Totals[preparedSnapshots] = float64(w.net.prepared.Load())
 	result.Virtual = w.ended
 	return result
 }
@@ -139,6 +148,7 @@ func (w *world) live(o Options) *history.History {
 	time.Sleep(quietTime)
 	work.Stop()
 	w.ended = w.rec.Now()
+	w.net.awaitStragglers()
 	if err := w.awaitReady(recoveryTime); err != nil {
 		w.fail("the cluster did not recover: %v", err)
 	}
@@ -151,6 +161,10 @@ func (w *world) breakThings(o Options) {
 	ctx, cancel := context.WithTimeout(context.Background(), o.Length)
 	defer cancel()
 	var nemeses sync.WaitGroup
+	if o.Fault == "" && o.Seed/4%2 == 0 { // so that late requests also meet the faults of the network's nemesis, and every start
+		w.net.stragglers.usual.Store(1)
+		defer w.net.stragglers.usual.Store(0)
+	}
 	// The seed decides which nemesis owns the network faults.
 	division := []string{"process network", "other"}
 	if o.Seed/2%2 == 1 {

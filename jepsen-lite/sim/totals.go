@@ -13,6 +13,12 @@ import (
 // overlaps is the metric that counts the times when several entries were in flight.
 const overlaps = "cairn_entry_overlaps_total"
 
+// These totals are counted by the simulation instead of the nodes.
+const (
+	lateRequests      = "late requests"
+	preparedSnapshots = "prepared snapshots"
+)
+
 // Totals adds up the results of runs. The zero value is ready to use.
 type Totals struct {
 	Runs, Invalid  int
@@ -74,6 +80,8 @@ func (t *Totals) String() string {
 	for _, m := range []struct{ name, metric string }{
 		{"rolls", "cairn_log_rolls_total"}, {"savepoints", "cairn_savepoints_total"},
 		{"snapshots", "cairn_raft_snapshots_total"}, {"installs", "cairn_installs_total"},
+		{"accepted offers", preparedSnapshots},
+		{"late requests", lateRequests}, {"  of dead processes", lateRequests + " dead"}, {"  with snapshots", lateRequests + " snapshot"},
 		{"leaders won or lost", "cairn_leadership_changes_total"}, {"read index rounds", "cairn_read_index_rounds_total"},
 		{"entries that overlapped", overlaps + " proposal"},
 		{"  at leader changes", overlaps + " leader_change"},

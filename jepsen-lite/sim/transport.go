@@ -70,10 +70,18 @@ func (t *transport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args
 	return call(t, id, target, args, resp, nil, raftTimeout)
 }
 
+// InstallSnapshot offers a snapshot and sends it, as the transport over TCP does.
 func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	sent, data, err := wire.OfferSnapshot(t.end.options.Load().Offer, id, target, args, data)
+	if err != nil {
+		return err
+	}
+	if sent.Size != args.Size {
+		t.end.net.prepared.Add(1)
+	}
 	s := &stream{from: data, end: t.end}
 	defer s.close() // the receiver may still read after the sender has given up
-	return call(t, id, target, args, resp, s, installTimeout)
+	return call(t, id, target, sent, resp, s, installTimeout)
 }
 
 // pretend implements the mistake early-ack for this transport: it answers for a follower at once and sends
@@ -136,6 +144,15 @@ func callInTurn[T any](
 			return errTimeout
 		}
 	}
+	fate := t.end.net.fateOfRaft(args, peer.address)
+	if fate == late || fate == twice {
+		if err := t.requestLater(peer.address, id, args, data); err != nil {
+			return err
+		}
+	}
+	if fate == late {
+		return errReset
+	}
 	answer := make(chan raft.RPCResponse, 1)
 	rpc := raft.RPC{Command: args, RespChan: answer}
 	if data != nil {
@@ -149,6 +166,9 @@ func callInTurn[T any](
 		case r := <-answer:
 			if order != nil {
 				close(order.handled)
+			}
+			if fate == responseLost {
+				return errReset
 			}
 			if err := cmp.Or(peer.respond(done, t.end, 0), r.Error); err != nil {
 				return err

@@ -24,7 +24,8 @@ type world struct {
 	rec   *history.Recorder
 	ended time.Duration // when the clients had ended
 
-	configure func(*run, *node.Options) // changes the options of each run; may be nil
+	durability *durability
+	configure  func(*run, *node.Options) // changes the options of each run; may be nil
 
 	losses atomic.Int64 // number of power losses during a write
 
@@ -54,6 +55,7 @@ func newWorld(seed uint64, nodes int, log *journal) *world {
 			commitTimeout: 100 * time.Millisecond,
 		},
 	}
+	w.durability = newDurability(w)
 	w.net.roundTrip = roundTrips[seed%uint64(len(roundTrips))]
 	for i := range nodes {
 		w.hosts = append(w.hosts, newHost(w, i))
