@@ -13,6 +13,7 @@ import (
 	"cairn/event"
 )
 
+// Agents that share a name get different work, and an agent that has lost a response can recover its delivery.
 func TestWork_RepeatedTake(t *testing.T) {
 	var now atomic.Int64
 	now.Store(time.Now().UnixNano())
@@ -37,23 +38,27 @@ func TestWork_RepeatedTake(t *testing.T) {
 	defer a.Close()
 	defer stranger.Close()
 	n.Add(event.Event{Stream: event.StreamAccess, Type: event.TypeAuthRequired, Data: []byte("{}")})
-	take := func(a *agent, name string, another bool, want string) string {
+	take := func(a *agent, name, want string, held ...string) string {
 		t.Helper()
-		got := a.ask("take_work", arguments{"as": name, "group": "agents", "another": another})
-		if !strings.Contains(got, want) {
-			t.Fatalf("%s got %s, want %q", name, got, want)
+		got := a.ask("take_work", arguments{"as": name, "group": "agents", "another": len(held) > 1})
+		if !strings.Contains(got, want) || strings.Count(got, "\n- position") != len(held) {
+			t.Fatalf("%s got %s, want %q and a list of %d deliveries", name, got, want, len(held))
 		}
-		return value(t, got, "delivery")
+		for _, delivery := range held {
+			if !strings.Contains(got, ", delivery "+delivery) {
+				t.Errorf("%s got %s, want a list with %s", name, got, delivery)
+			}
+		}
+		return got
 	}
 
-	first := take(a, "Ada", false, "task-1@1")
+	first := value(t, take(a, "Ada", "task-1@1"), "delivery")
 	now.Add(int64(10 * lease))
-	if again := take(a, "Ada", false, "You already hold it"); again != first {
-		t.Errorf("the repeated call got %s, want %s", again, first)
-	}
-	take(a, "Grace", false, "task-2@1")
-	take(stranger, "Ada", false, "task-3@1")
-	last := take(a, "Ada", true, "task-4@1")
-	a.ask("settle_work", arguments{"as": "Ada", "delivery": first, "result": "done"})
-	take(a, "Ada", false, last) // although the group has no other work
+	second := value(t, take(a, "Ada", "task-2@1", first), "delivery")
+	take(a, "Grace", "task-3@1")
+	take(stranger, "Ada", "task-4@1")
+	take(a, "Ada", "There is no work", first, second)
+	a.ask("settle_work", arguments{"as": "Ada", "delivery": first, "result": "retry"})
+	now.Add(int64(10 * lease))
+	take(a, "Ada", "task-1@1", second)
 }

@@ -19,7 +19,7 @@ type takeArguments struct {
 	As      string `json:"as"`
 	Group   string `json:"group"`
 	Wait    int    `json:"wait"`
-	Another bool   `json:"another"`
+	Another bool   `json:"another"` // has no effect, but agents of release 0.10 pass it
 }
 
 func (b *toolset) takeWork(ctx context.Context, a takeArguments) (*answer, error) {
@@ -30,7 +30,7 @@ func (b *toolset) takeWork(ctx context.Context, a takeArguments) (*answer, error
 	if err := b.checkGroup(ctx, a.Group); err != nil {
 		return nil, err
 	}
-	all, wasHeld, err := b.lease(ctx, &a, wait)
+	all, held, err := b.lease(ctx, &a, wait)
 	if err != nil {
 		return nil, err
 	}
@@ -38,13 +38,12 @@ func (b *toolset) takeWork(ctx context.Context, a takeArguments) (*answer, error
 	if len(all) == 0 {
 		out.printf("There is no work in group %s that you can take now.", word(a.Group))
 		b.explainNoWork(ctx, out, a.Group)
+		out.held(held)
 		return out, nil
 	}
 	d := all[0]
 	out.printf("This is yours, at attempt %d:", d.Attempt)
-	if wasHeld {
-		out.printf("You already hold it. Check what was already done, so that nothing happens twice. For further work, settle it or pass another=true.")
-	} else if d.Redelivered {
+	if d.Redelivered {
 		out.printf("Another worker may have started it. Check what was already done, so that nothing happens twice.")
 	}
 	if left := out.quoteText(head(&d.Event), whole(&d.Event), 0, maxAnswer/2); left > 0 {
@@ -69,6 +68,7 @@ func (b *toolset) takeWork(ctx context.Context, a takeArguments) (*answer, error
 		left := time.Until(d.Expires).Round(time.Second)
 		out.printf("It is yours until %s, in %s. For more time, call settle_work with extend before then.", d.Expires.UTC().Format(time.RFC3339), left)
 	}
+	out.held(held)
 	return out, nil
 }
 

@@ -2,21 +2,20 @@ package groups
 
 import (
 	"context"
-	"strings"
 
+	"cairn/event"
 	"cairn/feature/work/dispatch"
 	"cairn/httpapi/request"
-	"cairn/internal/idempotency"
 )
 
-// HeldLeaseKey returns an idempotency key with a prefix whose lease in a consumer group is still held, or "". The read is
-// linearizable, because another node may have granted the lease.
-func HeldLeaseKey(ctx context.Context, n *request.Node, name, prefix string) (string, error) {
+// HeldLeases returns up to limit leases of a consumer group that are still held, and whose idempotency keys have a prefix. It
+// also returns the ID of their log. The read is linearizable, because another node may have granted a lease.
+func HeldLeases(ctx context.Context, n *request.Node, name, prefix string, limit int) (held []event.Settlement, log string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, request.AppendTimeout)
 	defer cancel()
 	if err := n.AwaitCurrent(ctx); err != nil {
-		return "", err
+		return nil, "", err
 	}
-	id, err := dispatch.HeldID(ctx, n.Reads, name, prefix, n.ClusterTime().UnixNano())
-	return strings.TrimSuffix(id, idempotency.ID("", 0)), err
+	held, err = dispatch.Held(ctx, n.Reads, name, prefix, n.ClusterTime().UnixNano(), limit)
+	return held, n.Reads.LogID(), err
 }

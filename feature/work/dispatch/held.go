@@ -5,16 +5,17 @@ import (
 	"math"
 	"strings"
 
+	"cairn/event"
 	"cairn/fsm"
 	"cairn/fsm/group"
 )
 
-// HeldID returns the request ID of a lease that is still held at the log time now, and whose ID has a prefix. It returns ""
-// if there is none. A request with that ID gets the same deliveries again.
-func HeldID(ctx context.Context, m fsm.Reader, name, prefix string, now int64) (id string, err error) {
+// Held returns the first event of each lease that is still held at the log time now, and whose request ID has a prefix. It
+// stops after limit leases.
+func Held(ctx context.Context, m fsm.Reader, name, prefix string, now int64, limit int) (held []event.Settlement, err error) {
 	g := m.Groups().Find(name)
 	if g == nil {
-		return "", nil
+		return nil, nil
 	}
 	v := m.View(0)
 	defer v.Close()
@@ -32,9 +33,9 @@ func HeldID(ctx context.Context, m fsm.Reader, name, prefix string, now int64) (
 			return false, err
 		}
 		if strings.HasPrefix(granted.ID, prefix) {
-			id = strings.Clone(granted.ID)
+			held = append(held, event.Settlement{Group: name, Position: row.Open[0], Fence: row.Fence})
 		}
-		return id == "", ctx.Err()
+		return len(held) < limit, ctx.Err()
 	})
-	return id, err
+	return held, err
 }
