@@ -89,6 +89,23 @@ func TestDescribe_RareTypes(t *testing.T) {
 	})
 }
 
+// describe_log shows a type that has a schema but no event yet, which may be the request that an agent should append.
+func TestDescribe_TypeWithoutEvents(t *testing.T) {
+	each(t, func(t *testing.T, n *memserver.Server, a *agent) {
+		c, err := client.New(client.Config{Nodes: []string{n.URL}, Fixed: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		if _, err := c.RegisterSchema(t.Context(), "RefundAsked", 1, []byte(`{"schema":{"type":"object"}}`)); err != nil {
+			t.Fatal(err)
+		}
+		if got := a.ask("describe_log", nil); !strings.Contains(got, "| RefundAsked\n") {
+			t.Errorf("describe_log returned %s, want a list with the type RefundAsked", got)
+		}
+	})
+}
+
 // Agents cannot lease or acknowledge events of a workflow's consumer group, because that would stall the workflow.
 func TestWork_RejectsWorkflowGroups(t *testing.T) {
 	each(t, func(t *testing.T, n *memserver.Server, a *agent) {

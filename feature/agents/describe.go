@@ -48,6 +48,7 @@ func (b *toolset) describeLog(ctx context.Context, a describeArguments) (*answer
 	}
 	b.projections(ctx, out)
 	b.groups(ctx, out)
+	b.typesWithSchemas(ctx, out)
 	if len(examples) == 0 {
 		out.printf("There are no events that you may read yet.")
 		return out, nil
@@ -215,6 +216,25 @@ func (b *toolset) projections(ctx context.Context, out *answer) {
 	}
 	out.printf("Projections, for read_state:")
 	out.quote(cut(strings.Join(names, " "), maxListed))
+}
+
+// typesWithSchemas lists the types that have an active schema, so that an agent also finds those without an event yet. Like
+// projections, it ignores errors.
+func (b *toolset) typesWithSchemas(ctx context.Context, out *answer) {
+	types, err := b.c.Types(ctx)
+	if err != nil {
+		return
+	}
+	var names []string
+	for _, t := range types {
+		if t.Newest > 0 {
+			names = append(names, word(t.Type))
+		}
+	}
+	if len(names) > 0 {
+		out.printf("Types with a schema, which describe_log shows with about:")
+		out.quote(cut(strings.Join(names, " "), maxListed))
+	}
 }
 
 // groups lists the consumer groups and their backlogs, omitting workflow groups.
