@@ -23,7 +23,7 @@ func (r *Registration) checkFormats() error {
 	if err != nil {
 		return refusef("schema", "%v", err)
 	}
-	if path, name := unknownFormat(doc, "schema"); name != "" {
+	if path, name := findFormat(doc, "schema", false /* isKnown */); name != "" {
 		return refusef(path, "%q can't be checked: the known formats are %s", clip(name), strings.Join(known, ", "))
 	}
 	return nil
@@ -34,24 +34,33 @@ func isData(member string) bool {
 	return slices.Contains([]string{"const", "enum", "default", "examples"}, member)
 }
 
-// unknownFormat returns the first unknown format in a schema, and its path.
-func unknownFormat(v any, path string) (at, name string) {
+// formatWarnings reports the first format that could be checked but is not.
+func (r *Registration) formatWarnings(doc any) []string {
+	path, name := findFormat(doc, "schema", true /* isKnown */)
+	if name == "" || r.AssertFormat {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s is not checked, so any string is accepted as %q; add assert_format: true beside schema to check all formats", path, name)}
+}
+
+// findFormat returns the first known or the first unknown format in a schema, and its path.
+func findFormat(v any, path string, isKnown bool) (at, name string) {
 	switch v := v.(type) {
 	case map[string]any:
-		if name, ok := v["format"].(string); ok && !slices.Contains(known, name) {
+		if name, ok := v["format"].(string); ok && slices.Contains(known, name) == isKnown {
 			return path + "/format", name
 		}
 		for _, member := range slices.Sorted(maps.Keys(v)) {
 			if isData(member) {
 				continue
 			}
-			if at, name := unknownFormat(v[member], path+"/"+member); name != "" {
+			if at, name := findFormat(v[member], path+"/"+member, isKnown); name != "" {
 				return at, name
 			}
 		}
 	case []any:
 		for i, element := range v {
-			if at, name := unknownFormat(element, fmt.Sprintf("%s/%d", path, i)); name != "" {
+			if at, name := findFormat(element, fmt.Sprintf("%s/%d", path, i), isKnown); name != "" {
 				return at, name
 			}
 		}

@@ -74,3 +74,22 @@ func TestAssertFormat_Rejects(t *testing.T) {
 		t.Errorf("data that has a member called format: %v", err)
 	}
 }
+
+// A format without assert_format looks like a constraint, but accepts every string.
+func TestWarnings_UncheckedFormat(t *testing.T) {
+	const due = `"schema":{"properties":{"due":{"format":"date-time"}}}`
+	for body, want := range map[string]string{
+		due:                                      `schema/properties/due/format is not checked, so any string is accepted as "date-time"; add assert_format`,
+		due + `,"assert_format":true`:            "",
+		`"schema":{"format":"int64"}`:            "", // no setting would check it
+		`"schema":{"default":{"format":"date"}}`: "",
+	} {
+		r, err := Parse("T", 1, []byte("{"+body+"}"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(r.Warnings(), "\n"); !strings.HasPrefix(got, want) || want == "" && got != "" {
+			t.Errorf("warnings for %s = %q, want %q", body, got, want)
+		}
+	}
+}

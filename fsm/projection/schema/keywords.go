@@ -19,13 +19,14 @@ var (
 )
 
 // Warnings lists the unknown keywords of the schema. JSON Schema ignores them, so a misspelled constraint is legal but
-// not enforced. Keywords that begin with "x-" are taken to be deliberate. It also reports a suspicious downcast of a correction.
+// not enforced. Keywords that begin with "x-" are taken to be deliberate. It also reports formats that are not
+// checked, and a suspicious downcast of a correction.
 func (r *Registration) Warnings() []string {
 	doc, _, err := decode(r.Schema)
 	if err != nil {
 		return nil // With rejects the schema
 	}
-	return append(unknownKeywords(doc, "schema"), r.correctionWarnings()...)
+	return slices.Concat(unknownKeywords(doc, "schema"), r.formatWarnings(doc), r.correctionWarnings())
 }
 
 func unknownKeywords(v any, path string) (warnings []string) {
