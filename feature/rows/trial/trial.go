@@ -425,12 +425,13 @@ func (s *Samples) tryDefinition(ctx context.Context, m fsm.Reader, name string, 
 	return result, nil
 }
 
-// indexWarnings describes the index fields for which no row of the dry run has a usable value.
+// indexWarnings describes the index fields for which no row of the dry run has a usable value. It ignores rows whose
+// earlier events were skipped, because those may have set the field.
 func (t *trial) indexWarnings() (warnings []string) {
 	states := func(yield func(expr.Value) bool) {
 		for _, row := range t.rows {
 			state, err := expr.Parse(row.current.State)
-			if err == nil && !yield(state) {
+			if err == nil && !row.unknown && !yield(state) {
 				return
 			}
 		}

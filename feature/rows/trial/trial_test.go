@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"cairn/event"
 	"cairn/fsm/projection"
@@ -196,6 +197,34 @@ func TestDefinition_RequiresClusterVersion(t *testing.T) {
 		for version, ok := range map[uint32]bool{needed - 1: false, needed: true} {
 			if _, err := new(Samples).Definition(t.Context(), newNodeAt(t, version).Machine, "purse", []byte(definition)); (err == nil) != ok {
 				t.Errorf("%s, version %d: %v", definition, version, err)
+			}
+		}
+	}
+}
+
+// The newest events of a long log may all belong to rows that an earlier event has given the indexed field.
+func TestIndexWarnings_IgnoreRowsWithSkippedEvents(t *testing.T) {
+	m := newNode(t)
+	m.append(amount("loan-1", "Opened", "1"))
+	_, opened := m.Applied()
+	m.append(amount("loan-1", "Returned", "1"))
+	for field, wantWarning := range map[string]bool{"branch": false, "brnach": true} {
+		d, err := m.Catalog().Parse("loans", []byte(`{"match":{"category":"loan"},"indexes":{"by_branch":["`+field+`"]},
+			"when":{"Opened":"{'branch': 'north'}","Returned":"{'open': false}"}}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		g, err := defined(m.Machine, m.Catalog(), d)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, after := range []uint64{0, opened} {
+			v := m.View(0)
+			run := newTrial(m.Catalog(), g)
+			_, err := run.fold(t.Context(), v, after, after > 0, time.Minute)
+			v.Close()
+			if got, want := run.indexWarnings(), wantWarning && after == 0; err != nil || (len(got) > 0) != want {
+				t.Errorf("index on %s, events after %d: got the warnings %q and error %v, want a warning: %t", field, after, got, err, want)
 			}
 		}
 	}
