@@ -222,3 +222,19 @@ func TestApply_UnmanagedProcess(t *testing.T) {
 	}
 	apply("groups/till.yaml", "name: till\nattempts: 3", 0, "applied 1 step")
 }
+
+// A guard stays in force when its file leaves the folder, as in a rollback.
+func TestApply_WarnsOfUnmanagedGuards(t *testing.T) {
+	t.Parallel()
+	n, earlier, later := newTestNode(t), t.TempDir(), t.TempDir()
+	const counter = "\nmatch: {category: card}\nwhen: {Paid: '{}'}"
+	for _, dir := range []string{earlier, later} {
+		putFiles(t, dir, "projections/a.yaml", "name: a"+counter, "projections/b.yaml", "name: b"+counter)
+	}
+	putFiles(t, later, "projections/count.yaml", "name: count"+counter, "projections/limit.yaml", "name: limit"+counter+"\nguards: {Paid: [{rule: 'false'}]}")
+	n.apply(t, later, "--yes", 0, "applied 4 steps")
+	n.apply(t, earlier, "--dry-run", 0, "unchanged 2 definitions unmanaged projection count unmanaged projection limit warning: its guards still reject appends",
+		"'cairn projection delete limit' removes it 0 steps to apply")
+	n.ok(t, "", "projection", "delete", "limit")
+	n.ok(t, "", "append", "card-1", "--type", "Paid")
+}

@@ -59,8 +59,9 @@ A node simulates the release, and nothing is written if it rejects a step. If th
 a fault later, the nodes abandon the release, which then has changed nothing. After Ctrl-C the
 build continues: run the command again to resume, or discard the release with --abandon.
 
-Definitions that exist only in the cluster are listed as unmanaged, and are never deleted. An
-edit that a release does not apply, such as an existing group's start, is listed as kept.`,
+Definitions that exist only in the cluster are listed as unmanaged, and are never deleted. The
+plan warns if one of them has guards. An edit that a release does not apply, such as an
+existing group's start, is listed as kept.`,
 		Example: `  cairn apply -f definitions --dry-run --exit-code
   cairn apply -f definitions --context prod --yes`,
 		Args: cli.NoArgs,
@@ -224,11 +225,22 @@ func runRelease(ctx context.Context, a *cli.App, c *client.Client, plan *release
 }
 
 func releaseText(cluster string, plan *release.Plan, types typeLookup) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "On %s:\n", cluster)
+	var b, steps strings.Builder
+	unchanged := 0
 	for _, s := range plan.Steps {
-		fmt.Fprintf(&b, "%-9s  %s\n%s", s.Action, words.Printable(s.String()), releaseDetails(plan, s, types))
+		details := releaseDetails(plan, s, types)
+		if s.Action == release.Unchanged && details == "" {
+			unchanged++
+			continue
+		}
+		fmt.Fprintf(&steps, "%-9s  %s\n%s", s.Action, words.Printable(s.String()), details)
 	}
+
+	fmt.Fprintf(&b, "On %s:\n", cluster)
+	if unchanged > 0 {
+		fmt.Fprintf(&b, "%-9s  %s\n", release.Unchanged, words.Counted(unchanged, "definition"))
+	}
+	b.WriteString(steps.String())
 	if plan.Err() == nil {
 		fmt.Fprintf(&b, "%s to apply\n", words.Counted(plan.Pending(), "step"))
 	}

@@ -35,6 +35,9 @@ func inventory(ctx context.Context, c *client.Client) (all []*Step, err error) {
 	projections, err := c.Projections(ctx)
 	for _, p := range projections {
 		add("projection", p.Name)
+		if p.Guarding || p.Next != nil && p.Next.Guarding {
+			all[len(all)-1].notef("warning: its guards still reject appends, although it is not in the folder; 'cairn projection delete %s' removes it", p.Name)
+		}
 	}
 	return all, err
 }
