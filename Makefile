@@ -8,8 +8,9 @@ export GOFLAGS := -trimpath $(filter-out -trimpath,$(GOFLAGS))
 # A Go that is too old downloads a patched toolchain. Any other builds offline.
 export GOTOOLCHAIN := $(shell scripts/toolchain.sh)
 
-VERSION   := $(shell scripts/version.sh)
-LDFLAGS   := -s -X main.version=$(VERSION)
+# The version is computed only where it is used, because git then touches files on which the results of tests depend.
+VERSION    = $(shell scripts/version.sh)
+LDFLAGS    = -s -X main.version=$(VERSION)
 FUZZTIME  ?= 10s
 TESTFLAGS ?=
 TARGETS   ?=
@@ -83,10 +84,13 @@ run: ## start three nodes on this machine, until Ctrl-C
 # -s omits symbols that only debuggers need.
 test stress race modules consistency test-programs: export TEST_NODE = $(CURDIR)/bin/test/cairn-node
 test stress race modules consistency test-programs: export TEST_CAIRN = $(CURDIR)/bin/test/cairn
+# 'go build' touches its output even if that is current, and 'go test' would then repeat every test that starts the program.
+test-program = go build -buildvcs=false -ldflags '-s -X main.version=v0.0.0-test' -o '$(2).built' $(1) && \
+	{ cmp -s '$(2).built' '$(2)' || { cp '$(2).built' '$(2).new' && mv '$(2).new' '$(2)'; }; }
 .PHONY: test-programs
 test-programs:
-	go build -buildvcs=false -ldflags '-s -X main.version=v0.0.0-test' -o '$(TEST_NODE)' ./cmd/node
-	go build -buildvcs=false -ldflags '-s -X main.version=v0.0.0-test' -o '$(TEST_CAIRN)' ./cmd/cairn
+	$(call test-program,./cmd/node,$(TEST_NODE))
+	$(call test-program,./cmd/cairn,$(TEST_CAIRN))
 
 # The slowest packages start first, so that none runs alone at the end. Packages that mostly wait alternate with CPU-bound ones.
 LONGEST := ./cmd/node ./jepsen-lite/lab ./fsm ./cmd/cairn ./server/node ./feature/removal ./cluster ./feature/rows/e2e ./clients/cases/proxy \
