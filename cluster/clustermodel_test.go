@@ -3,7 +3,6 @@ package cluster
 import (
 	"fmt"
 	"math"
-	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -19,7 +18,6 @@ import (
 // faults. Diagnose a failure from its trace, and then write a directed test.
 func TestClusterModel(t *testing.T) {
 	sample.Long(t)
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // one task runs at a time, and waking another thread only costs time
 	model{
 		seeds: sample.Size(400, 4000),
 		rare: []string{

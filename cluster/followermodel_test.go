@@ -17,7 +17,7 @@ import (
 )
 
 // One real follower faces a scripted leader. Responses are lost, requests arrive late or twice, and the follower crashes at any
-// write. The model delivers one request at a time and lets no time pass, so a seed determines the run.
+// write. The model delivers one request at a time and lets no time pass, so a seed nearly always repeats its run.
 func TestFollowerModel(t *testing.T) {
 	model{
 		seeds: sample.Size(1500, 20_000),

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -19,7 +20,7 @@ import (
 // This file has what the follower model and the cluster model share. storage/DESIGN.md describes both.
 
 var (
-	modelSeed   = flag.Uint64("model.seed", 0, "the first seed of the models; 0 = TEST_SEED")
+	modelSeed   = flag.Uint64("model.seed", 0, "the first seed of the models; 0 derives it from TEST_SEED")
 	modelSeeds  = flag.Int("model.seeds", 0, "the number of runs of each model; 0 = its default")
 	modelVoters = flag.Int("model.voters", 3, "the initial number of voters in the cluster model, which has one more node")
 )
@@ -33,9 +34,10 @@ type model struct {
 
 // check runs the model until a run fails, and then prints the trace of that run.
 func (m model) check(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // keeps the order of goroutines, and only one can proceed most of the time
 	first := *modelSeed
 	if first == 0 {
-		first = sample.Seed(t)
+		first = sample.Seed(t) << 32 // so that adjacent values share no run
 	}
 	seeds := m.seeds
 	if testing.Short() { // under the race detector

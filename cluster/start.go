@@ -236,7 +236,8 @@ func (n *Node) startRaft(_ context.Context, snaps storage.Snapshots) error {
 	transport := &wire.LeaderTransport{
 		Transport: votes, Written: n.log.Written, Replicates: n.replicates, HasSpace: n.members.HasSpace, Commits: &n.commits,
 		Log: logs, Votes: n.votes, RoundTrips: &n.distance, Unfit: n.health.Unfit, HeartbeatRetry: n.cfg.heartbeatInterval(),
-		Term: func() uint64 { return n.raft.CurrentTerm() },
+		IsPlaceholder: storage.IsPlaceholder,
+		Term:          func() uint64 { return n.raft.CurrentTerm() },
 	}
 	n.voteTransport = votes
 	n.leaderTransport = transport

@@ -30,7 +30,8 @@ simulated() {
   go test -vet=off -overlay "$overlay" -c -o "$out/sim.test" ./jepsen-lite/sim
   for ((seed = 1; seed <= $3; seed += 4)); do
     CAIRN_FAULT_BUG=$1 GOGC=400 "$out/sim.test" -test.run '^TestSim$' -seed "$seed" -seeds 4 "${@:4}" >"$out/$1.txt" 2>&1 && continue
-    if sed -n 's/^ *sim_test.go:[0-9]*: \([a-z -]*\): [0-9,]* problem.*/\1/p; s/^ *erasure_test.go:.*/erasure/p' "$out/$1.txt" | sort -u | grep .; then return; fi
+    if sed -n 's/^ *sim_test.go:[0-9]*: \([a-z -]*\): [0-9,]* problem.*/\1/p; s/^ *erasure_test.go:.*/erasure/p
+      s/^ *sim_test.go:.*\(deletes the committed entry\|not on the disks of a quorum\).*/durability/p' "$out/$1.txt" | sort -u | grep .; then return; fi
   done
 }
 
@@ -97,6 +98,7 @@ no-read-round -seeds 8 -fault overstay
 early-reads -nodes 3 -workload append -nemesis pause -time 120s
 stale-refusals -seeds 8 -fault overstay
 early-commit -seeds 8 -fault bare-majority
+late-snapshot -seeds 16 -fault late
 skip-guards -nodes 3 -workload bank-guarded,projection,schema-change-under-load -nemesis none -time 10s
 lost-rows -nodes 3 -workload bank-guarded,projection,schema-change-under-load -nemesis none -time 10s
 stale-rows -nodes 3 -workload bank-guarded,projection,schema-change-under-load -nemesis none -time 10s

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -41,15 +42,19 @@ var errCovered = errors.New("an installed snapshot covers these entries")
 // would store one.
 var unsent = []byte{0}
 
+// IsPlaceholder reports whether GetLog has returned a placeholder, which must not be sent to another node. A leader can read one
+// if a compaction or an install overtakes it while it assembles a request.
+func IsPlaceholder(entry *raft.Log) bool { return bytes.Equal(entry.Extensions, unsent) }
+
 // GetLog returns an entry, or a placeholder for one that a snapshot install has removed and that Raft still asks for.
 //
 // The placeholder for the snapshot's last entry has its term, which Raft needs for the first message to a follower
 // that has just installed the snapshot. Raft remembers these values for only one snapshot, and after startup that may be
-// the synthetic one from RaftSnapshots.List. Raft never sends the placeholder, because it lacks the previous entry.
+// the synthetic one from RaftSnapshots.List.
 //
 // Raft also remembers the last index of a discarded log. Without the entries after the snapshot, it would reject the next
 // ones and receive the same snapshot forever (hashicorp/raft#697). Their placeholders have term 0, so Raft replaces them
-// with the leader's entries. It never sends them either, because a log that conflicts with a committed entry wins no election.
+// with the leader's entries.
 func (l *RaftLog) GetLog(index uint64, entry *raft.Log) error {
 	err := l.Cache.GetLog(index, entry)
 	if isCorrupt(err) { // Raft would retry forever or panic, whereas the next start drops the entry or rejoins

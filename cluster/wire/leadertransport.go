@@ -2,6 +2,7 @@ package wire
 
 import (
 	"io"
+	"slices"
 	"sync"
 	"time"
 
@@ -36,9 +37,11 @@ type LeaderTransport struct {
 	HasSpace   func(raft.ServerID) bool // reports whether a server has disk space for entries
 	Log        raft.LogStore            // the local Raft log
 	Votes      func(raft.ServerID) bool // whether a server is a voter; nil = all are
-	Commits    *Commits
-	RoundTrips *RoundTrips // receives the durations of heartbeats
-	Unfit      Unfit
+	// IsPlaceholder reports whether Log has returned only the term of an entry. If it is nil, Log never does.
+	IsPlaceholder func(*raft.Log) bool
+	Commits       *Commits
+	RoundTrips    *RoundTrips // receives the durations of heartbeats
+	Unfit         Unfit
 	// HeartbeatRetry is the pause before a failed heartbeat is repeated. If it is 0, Raft repeats the heartbeat.
 	HeartbeatRetry time.Duration
 	// Term returns the current Raft term. It is called only if HeartbeatRetry is set and Replicates has returned true.
@@ -109,6 +112,11 @@ func (t *LeaderTransport) shape(id raft.ServerID, args *raft.AppendEntriesReques
 	behind := len(args.Entries) > 0 && args.Entries[len(args.Entries)-1].Index < args.LeaderCommitIndex
 	if behind && t.needsLargeRequests(id) {
 		fill(args, t.Log)
+	}
+	if t.IsPlaceholder != nil {
+		if i := slices.IndexFunc(args.Entries, t.IsPlaceholder); i >= 0 {
+			args.Entries = args.Entries[:i] // Raft then finds that it must send a snapshot
+		}
 	}
 	limit(args, t.maxBytes(id), t.Written())
 }

@@ -68,6 +68,20 @@ func TestLiveness(t *testing.T) {
 	simulate(t, runs)
 }
 
+// TestLate checks that the fault late still reaches the states for which it exists.
+func TestLate(t *testing.T) {
+	sample.Long(t)
+	o := options(sample.Seed(t), "late")
+	var r *Result
+	synctest.Test(t, func(*testing.T) { r = Run(o) })
+	reportInvalid(t, r)
+	for _, total := range []string{lateRequests, preparedSnapshots} {
+		if r.Totals[total] == 0 {
+			t.Errorf("the run had no %s, want some", total)
+		}
+	}
+}
+
 func chosenSeeds(t *testing.T) (chosen []uint64) {
 	first, count := *firstSeed, *seeds
 	if first == 0 {
