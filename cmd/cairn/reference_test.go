@@ -69,6 +69,7 @@ func writeCommand(t *testing.T, b *strings.Builder, c *cobra.Command, heading st
 		writeFlags(t, b, c, c.LocalFlags())
 		return
 	}
+	writeFlags(t, b, c, c.LocalNonPersistentFlags()) // a command may also run without a subcommand, as apply does
 
 	var subcommands []*cobra.Command
 	var aliases []string
