@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
+	"cairn/cluster/clustertest"
 	"cairn/cluster/membership"
 	"cairn/cluster/storage"
 	"cairn/internal/testutil/crashfs"
@@ -85,7 +86,7 @@ func TestDiscardCorruptPromise(t *testing.T) {
 		"fulfilled":                   {file: "{", entry: true, log: "a"},
 		"the only copy of the log ID": {file: "{", entry: true, kept: true},
 	} {
-		f, entries := PromiseFile{vfs.Default, filepath.Join(t.TempDir(), "pledge.json")}, raft.NewInmemStore()
+		f, entries := PromiseFile{vfs.Default, filepath.Join(t.TempDir(), "pledge.json")}, clustertest.NewLog()
 		err := os.WriteFile(f.Path, []byte(c.file), 0o600)
 		if c.entry {
 			err = errors.Join(err, entries.StoreLog(&raft.Log{Index: 1}))

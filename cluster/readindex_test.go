@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"cairn/cluster/clustertest"
 	"cairn/cluster/wire"
 )
 
@@ -177,7 +178,7 @@ func TestLastCommand(t *testing.T) {
 		bar  = raft.LogBarrier
 		conf = raft.LogConfiguration
 	)
-	store := raft.NewInmemStore()
+	store := clustertest.NewLog()
 	types := []raft.LogType{conf, noop, cmd, cmd, noop, bar, conf, cmd, bar, bar} // entry types, starting at index 1
 	for i, typ := range types {
 		if err := store.StoreLog(&raft.Log{Index: uint64(i + 1), Type: typ}); err != nil {

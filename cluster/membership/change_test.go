@@ -10,6 +10,8 @@ import (
 	"github.com/armon/go-metrics"
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"cairn/cluster/clustertest"
 )
 
 // slowMain is a metrics sink that delays the leader's main goroutine after it dispatches an entry and before it adopts the new
@@ -64,9 +66,9 @@ func TestAwaitChange_ConfirmedTooEarly(t *testing.T) {
 				other.Connect(tr.LocalAddr(), tr)
 			}
 			transports = append(transports, &slowToB{tr, slow})
-			conf, store := raft.DefaultConfig(), raft.NewInmemStore()
+			conf := raft.DefaultConfig()
 			conf.LocalID, conf.Logger = id, hclog.NewNullLogger()
-			r, err := raft.NewRaft(conf, &raft.MockFSM{}, store, store, raft.NewInmemSnapshotStore(), transports[len(nodes)])
+			r, err := raft.NewRaft(conf, &raft.MockFSM{}, clustertest.NewLog(), clustertest.NewStable(), raft.NewInmemSnapshotStore(), transports[len(nodes)])
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -25,6 +25,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"cairn/cluster/clustertest"
 	"cairn/cluster/health"
 	"cairn/cluster/wire"
 	"cairn/event"
@@ -278,14 +279,14 @@ func (l *memberLines) count(text string) int {
 
 // disk is the state that survives a node's restart.
 type disk struct {
-	logs    *raft.InmemStore
-	stable  *raft.InmemStore
+	logs    clustertest.Log
+	stable  clustertest.Stable
 	snaps   *raft.InmemSnapshotStore
 	promise memoryPromise
 }
 
 func newDisk() *disk {
-	return &disk{raft.NewInmemStore(), raft.NewInmemStore(), raft.NewInmemSnapshotStore(), memoryPromise{}}
+	return &disk{clustertest.NewLog(), clustertest.NewStable(), raft.NewInmemSnapshotStore(), memoryPromise{}}
 }
 
 // member is one node of a test.

@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
+	"cairn/cluster/clustertest"
 	"cairn/internal/testutil/crashfs"
 	"cairn/internal/testutil/sample"
 	"cairn/internal/watermark"
@@ -163,7 +164,7 @@ func TestOpen_CorruptFreelist(t *testing.T) {
 }
 
 func TestStableStore_Checksums(t *testing.T) {
-	mem := raft.NewInmemStore()
+	mem := clustertest.NewStable()
 	running := &Stable{Under: mem, Fatal: &endings{}, summed: func() bool { return true }}
 	castVote(t, running, 7)
 	for key, golden := range map[string]string{"CurrentTerm": "00000000000000070061d6e258", "Vote": "07000000000000006e6f64652d37004e30755d"} {
@@ -235,7 +236,7 @@ func (s pausedStable) Set(key, value []byte) error {
 // Adding a checksum must not overwrite a vote that Raft stores at the same time.
 func TestAddChecksums_DuringElection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &Stable{Under: raft.NewInmemStore(), Fatal: &endings{}}
+		s := &Stable{Under: clustertest.NewStable(), Fatal: &endings{}}
 		castVote(t, s, 1)
 		var writes atomic.Int32
 		s.summed = func() bool { return true }

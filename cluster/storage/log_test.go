@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"cairn/cluster/clustertest"
 )
 
-// faultyStore is a log store in memory that can fail, stall and return wrong entries.
+// faultyStore is a log store in memory that can fail, stall and return wrong entries. Otherwise it is a clustertest.Log.
 type faultyStore struct {
 	*raft.InmemStore
 	storeErr, deleteErr error
@@ -25,6 +27,10 @@ type faultyStore struct {
 
 func (s *faultyStore) IsMonotonic() bool { return s.monotonic }
 
+func (s *faultyStore) intact() clustertest.Log { return clustertest.Log{InmemStore: s.InmemStore} }
+
+func (s *faultyStore) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
+
 func (s *faultyStore) StoreLogs(logs []*raft.Log) error {
 	s.stores++
 	if s.stall != nil {
@@ -33,23 +39,22 @@ func (s *faultyStore) StoreLogs(logs []*raft.Log) error {
 	if s.storeErr != nil {
 		return s.storeErr
 	}
-	return s.InmemStore.StoreLogs(logs)
+	return s.intact().StoreLogs(logs)
 }
 
 func (s *faultyStore) DeleteRange(first, last uint64) error {
 	if s.deleteErr != nil {
 		return s.deleteErr
 	}
-	return s.InmemStore.DeleteRange(first, last)
+	return s.intact().DeleteRange(first, last)
 }
 
 func (s *faultyStore) GetLog(index uint64, l *raft.Log) error {
-	err := s.InmemStore.GetLog(index, l)
+	err := s.intact().GetLog(index, l)
 	if err != nil && s.missing != nil {
 		return s.missing
 	}
 	if err == nil && s.damage != nil {
-		l.Data, l.Extensions = bytes.Clone(l.Data), bytes.Clone(l.Extensions)
 		s.damage(l)
 	}
 	return err

@@ -15,7 +15,7 @@ import (
 func newTestRaftLog(t *testing.T, base EntryID, first, last uint64) (*RaftLog, *endings) {
 	t.Helper()
 	store, fatal := clustertest.NewLog(), &endings{}
-	l := newRaftLog(NewCache(store, 1<<20), &Stable{Under: store, Fatal: fatal}, base, func() uint64 { return 0 })
+	l := newRaftLog(NewCache(store, 1<<20), &Stable{Under: clustertest.NewStable(), Fatal: fatal}, base, func() uint64 { return 0 })
 	for index := first; 0 < index && index <= last; index++ {
 		succeed(t, l.Cache.StoreLog(&raft.Log{Index: index, Term: 2}))
 	}
@@ -101,7 +101,7 @@ func TestRaftLog_Installed(t *testing.T) {
 
 	var placeholder raft.Log
 	succeed(t, l.GetLog(17, &placeholder))
-	if other := NewLog(raft.NewInmemStore(), &endings{}, time.Minute, uncounted); other.StoreLog(&placeholder) == nil {
+	if other := NewLog(clustertest.NewLog(), &endings{}, time.Minute, uncounted); other.StoreLog(&placeholder) == nil {
 		t.Error("another node stores an entry of which only the term is known")
 	}
 	if err := l.StoreLog(&raft.Log{Index: 17, Term: 3}); !errors.Is(err, errCovered) {

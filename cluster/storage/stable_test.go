@@ -7,6 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"cairn/cluster/clustertest"
 )
 
 // crashingStable stops writing after a number of writes, like a crash.
@@ -75,7 +77,7 @@ func TestStableStore_TornVote(t *testing.T) {
 
 func TestStableStore_ErrorsAreFatal(t *testing.T) {
 	f := &endings{}
-	s := &Stable{Under: &crashingStable{StableStore: raft.NewInmemStore()}, Fatal: f}
+	s := &Stable{Under: &crashingStable{StableStore: clustertest.NewStable()}, Fatal: f}
 	if err := s.SetUint64(keyTerm, 1); !errors.Is(err, errCrash) {
 		t.Errorf("error %v", err)
 	}
