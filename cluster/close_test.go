@@ -129,7 +129,7 @@ func TestClose_DiskHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		logs := make([]*hangingLog, 3)
 		c := newMemCluster(t, 3, func(i int, cfg *Config) {
-			logs[i] = &hangingLog{Log: clustertest.Log{InmemStore: cfg.Stores.Stable.(*raft.InmemStore)}}
+			logs[i] = &hangingLog{Log: cfg.Stores.Log.(clustertest.Log)}
 			cfg.Stores.Log = logs[i]
 			cfg.StallTimeout = time.Hour
 		})

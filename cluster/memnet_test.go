@@ -1,9 +1,12 @@
 package cluster
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
+	"net"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -12,6 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"cairn/cluster/clustertest"
 	"cairn/cluster/membership"
 	"cairn/cluster/wire"
 )
@@ -45,13 +49,14 @@ func newMemHub() *memHub {
 	}
 }
 
-// memNetwork is one node's connection to the hub.
+// memNetwork is one node's connection to the hub. Its calls follow the rules of TestContract_Calls.
 type memNetwork struct {
 	hub   *memHub
 	addr  string
 	trans *memTransport
 
-	dead chan struct{} // closed when its process dies
+	dead   chan struct{} // closed when its process dies
+	closed chan struct{} // closed by Close
 
 	mu      sync.Mutex
 	service wire.Service
@@ -186,7 +191,7 @@ func (h *memHub) thaw(addr string) {
 // join adds a node and connects it to the others.
 func (h *memHub) join(addr string) *memNetwork {
 	_, inner := raft.NewInmemTransportWithTimeout(raft.ServerAddress(addr), 500*time.Millisecond)
-	n := &memNetwork{hub: h, addr: addr, trans: &memTransport{inner, h}, dead: make(chan struct{})}
+	n := &memNetwork{hub: h, addr: addr, trans: &memTransport{inner, h}, dead: make(chan struct{}), closed: make(chan struct{})}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.nodes[addr] = n
@@ -234,6 +239,14 @@ func (n *memNetwork) Serve(s wire.Service) {
 }
 
 func (n *memNetwork) Call(ctx context.Context, addr, name string, body []byte) ([]byte, error) {
+	switch {
+	case len(body) > wire.MaxCallBody:
+		return nil, wire.NotSent(errors.New("the request is too large"))
+	case ctx.Err() != nil:
+		return nil, wire.NotSent(context.Cause(ctx))
+	case hasClosed(n.closed):
+		return nil, wire.NotSent(net.ErrClosed)
+	}
 	h := n.hub
 	if !h.awaitStalls(ctx, n.addr, addr) {
 		return nil, ctx.Err()
@@ -254,30 +267,72 @@ func (n *memNetwork) Call(ctx context.Context, addr, name string, body []byte) (
 	if service == nil {
 		return nil, h.refusal()
 	}
-	caller := ctx
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
+	return n.exchange(ctx, peer, service, name, bytes.Clone(body))
+}
+
+// exchange runs a call that has reached its peer. The caller does not wait for a handler that it can no longer hear.
+func (n *memNetwork) exchange(ctx context.Context, peer *memNetwork, service wire.Service, name string, body []byte) ([]byte, error) {
+	served, hangUp := handlerContext(ctx, name)
+	defer hangUp()
+	var answer []byte
+	var err error
+	answered := make(chan struct{})
 	go func() {
-		select {
-		case <-peer.dead:
-			cancel(errors.New("connection reset"))
-		case <-ctx.Done():
-		}
+		defer close(answered)
+		answer, err = service(served, name, body)
 	}()
-	answer, err := service(ctx, name, body)
-	if cause := context.Cause(ctx); cause != nil {
-		if h.keepsConnections.Load() {
-			<-caller.Done()
+	select {
+	case <-answered:
+	case <-ctx.Done():
+	case <-n.closed:
+	case <-peer.closed:
+	case <-peer.dead:
+	}
+
+	deadline, hasDeadline := ctx.Deadline()
+	switch {
+	case hasDeadline && !time.Now().Before(deadline): // the handler's timer may have fired first
+		<-ctx.Done()
+		return nil, context.Cause(ctx)
+	case ctx.Err() != nil:
+		return nil, context.Cause(ctx)
+	case hasClosed(n.closed):
+		return nil, net.ErrClosed
+	case hasClosed(peer.dead) || hasClosed(peer.closed):
+		hangUp()
+		if n.hub.keepsConnections.Load() {
+			<-ctx.Done()
 		}
-		return nil, cause
+		return nil, errors.New("connection reset")
+	case err != nil:
+		return nil, wire.Answered(err)
 	}
-	if p := (*wire.PeerError)(nil); err != nil && !errors.As(err, &p) {
-		err = &wire.PeerError{Code: wire.CodeFailed, Message: err.Error()}
+	return bytes.Clone(answer), nil
+}
+
+// handlerContext returns the context of a call's handler. It has only the caller's deadline, and for a call that serves
+// linearizable reads it never ends.
+func handlerContext(caller context.Context, name string) (context.Context, context.CancelFunc) {
+	if kind, _, _ := strings.Cut(name, "/"); kind == wire.CallTerm || kind == wire.CallReadIndex {
+		return context.Background(), func() {}
 	}
-	return answer, err
+	if deadline, ok := caller.Deadline(); ok {
+		return context.WithDeadline(context.Background(), deadline)
+	}
+	return context.WithCancel(context.Background())
+}
+
+func hasClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
 }
 
 func (n *memNetwork) Close() error {
+	close(n.closed)
 	n.hub.mu.Lock()
 	defer n.hub.mu.Unlock()
 	if n.hub.nodes[n.addr] == n {
@@ -307,7 +362,7 @@ func newMemCluster(t *testing.T, size int, change func(i int, c *Config)) *memCl
 			}
 		}
 		cfg.Network = func(o wire.Options) (wire.Network, error) { return m.hub.join(o.NodeID), nil }
-		cfg.Stores = &Stores{Log: m.disk[next], Stable: m.disk[next]}
+		cfg.Stores = &Stores{Log: clustertest.Log{InmemStore: m.disk[next]}, Stable: m.disk[next]}
 		cfg.StableDB, cfg.WAL = "", ""
 		tell, id := cfg.OnFatal, cfg.NodeID
 		cfg.OnFatal = func(err error) {

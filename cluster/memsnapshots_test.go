@@ -14,8 +14,7 @@ import (
 	"cairn/snapshot"
 )
 
-// memSnapshots keeps the newest snapshot of a memMachine. Like snapshot.Store, it lists a snapshot only after its Close, and
-// rejects one that is superseded, or that is received but older than the applied state.
+// memSnapshots keeps the newest snapshot of a memMachine. It follows the rules of TestContract_SnapshotStore.
 type memSnapshots struct {
 	machine *memMachine // the node's state machine; set before each start
 
@@ -23,6 +22,8 @@ type memSnapshots struct {
 	beforeCommit func(*storedSnapshot)
 	save         func(*storedSnapshot) error // makes the newest snapshot durable
 	beforeOpen   func(id string) error
+
+	unchecked bool // received snapshots are stored without asking the machine
 
 	mu     sync.Mutex
 	newest *storedSnapshot
@@ -38,6 +39,14 @@ type storedSnapshot struct {
 	Received bool
 }
 
+// describe returns a copy of the metadata, with the size of the stream.
+func (s *storedSnapshot) describe() *raft.SnapshotMeta {
+	meta := s.Meta
+	meta.Configuration = meta.Configuration.Clone()
+	meta.Size = int64(len(s.State.encode()))
+	return &meta
+}
+
 func newSnapshots() *memSnapshots { return &memSnapshots{machine: newMachine()} }
 
 // current returns the newest snapshot, or an empty one with index 0.
@@ -51,8 +60,8 @@ func (s *memSnapshots) current() *storedSnapshot {
 }
 
 func (s *memSnapshots) List() ([]*raft.SnapshotMeta, error) {
-	if meta := s.current().Meta; meta.Index > 0 {
-		return []*raft.SnapshotMeta{&meta}, nil
+	if newest := s.current(); newest.Meta.Index > 0 {
+		return []*raft.SnapshotMeta{newest.describe()}, nil
 	}
 	return nil, nil
 }
@@ -74,10 +83,7 @@ func (s *memSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error
 	if err != nil {
 		return nil, nil, err
 	}
-	stream := stored.State.encode()
-	meta := stored.Meta
-	meta.Size = int64(len(stream))
-	return &meta, io.NopCloser(bytes.NewReader(stream)), nil
+	return stored.describe(), io.NopCloser(bytes.NewReader(stored.State.encode())), nil
 }
 
 func (s *memSnapshots) CommandIndex(id string) (uint64, error) {
@@ -91,6 +97,9 @@ func (s *memSnapshots) CommandIndex(id string) (uint64, error) {
 func (s *memSnapshots) Create(
 	version raft.SnapshotVersion, index, term uint64, servers raft.Configuration, serversIndex uint64, _ raft.Transport,
 ) (raft.SnapshotSink, error) {
+	if version != 1 {
+		return nil, fmt.Errorf("snapshot version %d is unknown", version)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.number++
@@ -100,17 +109,21 @@ func (s *memSnapshots) Create(
 	}}, nil
 }
 
-// commit makes a snapshot the newest one.
-func (s *memSnapshots) commit(next *storedSnapshot) error {
-	if applied, _ := s.machine.Applied(); next.Received && next.State.Index < applied {
-		return fmt.Errorf("snapshot as of index %d offered to a node that has applied index %d", next.State.Index, applied)
+// commit makes a snapshot the newest one. image is that of a local snapshot's state.
+func (s *memSnapshots) commit(next *storedSnapshot, image int) error {
+	if next.Received && !s.unchecked {
+		if err := s.machine.checkState(next.State); err != nil {
+			return err
+		}
 	}
 	if s.beforeCommit != nil {
 		s.beforeCommit(next)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !next.Received && s.newest != nil && s.newest.Meta.Index > next.Meta.Index {
+	if next.Received {
+		s.machine.stage()
+	} else if s.machine.isReplaced(image) || s.newest != nil && s.newest.Meta.Index > next.Meta.Index {
 		return snapshot.ErrSuperseded
 	}
 	s.newest = next
@@ -153,9 +166,9 @@ func (s *memSink) Close() error {
 	}
 	s.closed = true
 	stream, isLocal := bytes.CutPrefix(s.stream, []byte(localMark))
-	next := &storedSnapshot{Meta: s.meta, Received: !isLocal}
-	if s.err = json.Unmarshal(stream, &next.State); s.err == nil {
-		s.err = s.store.commit(next)
+	var state localState
+	if s.err = json.Unmarshal(stream, &state); s.err == nil {
+		s.err = s.store.commit(&storedSnapshot{Meta: s.meta, State: state.memState, Received: !isLocal}, state.Image)
 	}
 	return s.err
 }

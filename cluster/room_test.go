@@ -7,8 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"cairn/cluster/clustertest"
 	"cairn/internal/space"
 )
@@ -19,7 +17,7 @@ func TestDiskFull_RejectsEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		logs := make([]*impairedLog, 3)
 		c := newMemCluster(t, 3, func(i int, cfg *Config) {
-			logs[i] = &impairedLog{Log: clustertest.Log{InmemStore: cfg.Stores.Stable.(*raft.InmemStore)}}
+			logs[i] = &impairedLog{Log: cfg.Stores.Log.(clustertest.Log)}
 			cfg.Stores.Log = logs[i]
 			cfg.Room = func() space.Room { return space.Room{Reserve: 1} } // no free space
 		})

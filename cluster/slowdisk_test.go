@@ -24,18 +24,18 @@ func (l *slowLog) StoreLogs(logs []*raft.Log) error {
 
 // slowStable is a stable store whose writes take as long.
 type slowStable struct {
-	*raft.InmemStore
+	raft.StableStore
 	write time.Duration
 }
 
 func (s slowStable) Set(key, value []byte) error {
 	time.Sleep(s.write)
-	return s.InmemStore.Set(key, value)
+	return s.StableStore.Set(key, value)
 }
 
 func (s slowStable) SetUint64(key []byte, value uint64) error {
 	time.Sleep(s.write)
-	return s.InmemStore.SetUint64(key, value)
+	return s.StableStore.SetUint64(key, value)
 }
 
 // A cluster whose disks are slow has a leader, and keeps it.
@@ -45,8 +45,8 @@ func TestSlowDisk(t *testing.T) {
 		t.Run(write.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newMemCluster(t, 3, func(_ int, cfg *Config) {
-					under := cfg.Stores.Stable.(*raft.InmemStore)
-					cfg.Stores.Log, cfg.Stores.Stable = &slowLog{clustertest.Log{InmemStore: under}, write}, slowStable{under, write}
+					cfg.Stores.Log = &slowLog{cfg.Stores.Log.(clustertest.Log), write}
+					cfg.Stores.Stable = slowStable{cfg.Stores.Stable, write}
 				})
 				defer c.closeAll()
 				l := c.leader()
@@ -72,7 +72,7 @@ func TestSlowDisk_OfAVoter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stables := make([]*slowStable, 3)
 		c := newMemCluster(t, 3, func(i int, cfg *Config) {
-			stables[i] = &slowStable{cfg.Stores.Stable.(*raft.InmemStore), 0}
+			stables[i] = &slowStable{cfg.Stores.Stable, 0}
 			cfg.Stores.Stable = stables[i]
 		})
 		defer c.closeAll()
