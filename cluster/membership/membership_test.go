@@ -105,10 +105,7 @@ func (s *switchboard) Call(ctx context.Context, addr, name string, body []byte) 
 	}
 	reply, err := server.Serve(ctx, name, body)
 	if err != nil {
-		if p := (*wire.PeerError)(nil); errors.As(err, &p) {
-			return nil, p
-		}
-		return nil, &wire.PeerError{Code: wire.CodeFailed, Message: err.Error()}
+		return nil, wire.Answered(err)
 	}
 	return reply, nil
 }
@@ -117,7 +114,8 @@ func (s *switchboard) Transport() wire.Transport { return nil }
 func (s *switchboard) Serve(wire.Service)        {}
 func (s *switchboard) Close() error              { return nil }
 
-// memberSM is a state machine that stores only the log ID, cluster version, cluster size and removed nodes.
+// memberSM is a state machine that stores only the log ID, cluster version, cluster size and removed nodes. It
+// follows the rules of TestContract_Log.
 type memberSM struct {
 	mu       sync.Mutex
 	logID    string
@@ -136,7 +134,7 @@ func (s *memberSM) ApplyBatch(logs []*raft.Log) []any {
 	defer s.mu.Unlock()
 	responses := make([]any, len(logs))
 	for i, l := range logs {
-		if l.Type == raft.LogCommand {
+		if l.Type == raft.LogCommand && l.Index > s.index {
 			responses[i] = s.applyLocked(l)
 		}
 	}
@@ -155,40 +153,54 @@ func (s *memberSM) applyLocked(l *raft.Log) any {
 		if err != nil {
 			return err
 		}
-		for _, e := range c.Append.Events {
-			s.position++
-			switch e.Type {
-			case event.TypeLogCreated:
-				var born event.LogCreated
-				if err := json.Unmarshal(e.Data, &born); err != nil {
-					return err
-				}
-				if s.logID == "" {
-					s.logID, s.version = born.LogID, born.ClusterVersion
-				}
-			case event.TypeMemberRemoved:
-				var gone event.MemberRemoved
-				if err := json.Unmarshal(e.Data, &gone); err != nil {
-					return err
-				}
-				s.removed[gone.NodeID] = true
-			case event.TypeClusterVersion:
-				var raised event.ClusterVersion
-				if err := json.Unmarshal(e.Data, &raised); err != nil {
-					return err
-				}
-				s.version = max(s.version, raised.Version)
-			case event.TypeClusterSize:
-				var next event.ClusterSize
-				if err := json.Unmarshal(e.Data, &next); err != nil {
-					return err
-				}
-				s.size = next.Size
-			}
+		outcome := event.Outcome{}
+		if outcome.Code, err = s.decideLocked(&c.Append.Events[0]); err != nil {
+			return err
 		}
-		outcomes = append(outcomes, event.Outcome{Code: event.Accepted, Last: s.position})
+		if outcome.Code == event.Accepted {
+			s.position += uint64(len(c.Append.Events))
+			outcome.Last = s.position
+		}
+		outcomes = append(outcomes, outcome)
 	}
 	return outcomes
+}
+
+// decideLocked applies the first event of a command, unless it is invalid or changes nothing.
+func (s *memberSM) decideLocked(e *event.Event) (event.OutcomeCode, error) {
+	if s.logID == "" && e.Type != event.TypeLogCreated {
+		return event.NotNow, nil
+	}
+	switch e.Type {
+	case event.TypeLogCreated:
+		var born event.LogCreated
+		if err := json.Unmarshal(e.Data, &born); err != nil || s.logID != "" {
+			return event.Duplicate, err
+		}
+		s.logID, s.version = born.LogID, born.ClusterVersion
+	case event.TypeMemberRemoved:
+		var gone event.MemberRemoved
+		if err := json.Unmarshal(e.Data, &gone); err != nil || s.removed[gone.NodeID] {
+			return event.Duplicate, err
+		}
+		s.removed[gone.NodeID] = true
+	case event.TypeClusterVersion:
+		var raised event.ClusterVersion
+		if err := json.Unmarshal(e.Data, &raised); err != nil || raised.Version <= s.version {
+			return event.Duplicate, err
+		}
+		s.version = raised.Version
+	case event.TypeClusterSize:
+		var next event.ClusterSize
+		if err := json.Unmarshal(e.Data, &next); err != nil || next.Size < 1 || s.version < event.ClusterVersionSize {
+			return event.Refused, err
+		}
+		if next.Size == s.size {
+			return event.Duplicate, nil
+		}
+		s.size = next.Size
+	}
+	return event.Accepted, nil
 }
 
 func (s *memberSM) End()                                {}
