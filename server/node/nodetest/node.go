@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/hashicorp/raft"
 
 	"cairn/cluster"
+	"cairn/cluster/clustertest"
 	"cairn/internal/testutil/eventually"
 	"cairn/internal/testutil/parallelism"
 	"cairn/internal/testutil/testnode"
@@ -148,19 +148,19 @@ func (w *Node) Voters() (n int) {
 	return n
 }
 
-// memStores keeps Raft's state in memory, where compacted entries disappear immediately. raft-wal keeps serving
-// compacted entries until their file is full or the node restarts.
+// memStores keeps Raft's state in memory, in stores with the rules of the real ones.
 type memStores struct {
 	kept *cluster.Stores
 }
 
 func newMemStores() memStores {
-	s := raft.NewInmemStore()
 	fs := vfs.NewMem()
 	if err := fs.MkdirAll("raft", 0o755); err != nil {
 		panic(err)
 	}
-	return memStores{kept: &cluster.Stores{Log: s, Stable: s, Promise: cluster.PromiseFile{FS: fs, Path: "raft/pledge.json"}}}
+	return memStores{kept: &cluster.Stores{
+		Log: clustertest.NewLog(), Stable: clustertest.NewStable(), Promise: cluster.PromiseFile{FS: fs, Path: "raft/pledge.json"},
+	}}
 }
 
 // Build creates the files of Raft, which stay empty.
