@@ -62,9 +62,12 @@ func (n *Node) noteWrite(took time.Duration) {
 // noteVote adjusts the election timeout to the latency of a vote response. The voter has just responded to a pre-vote,
 // so the latency reflects its disk. Responses that arrive after the election are ignored.
 func (n *Node) noteVote(took time.Duration) {
-	if n.raft.State() == raft.Candidate && n.leadership.load().leader == "" {
-		n.changeTimeouts(func(t *timeouts) { t.vote = max(t.vote, took) })
-	}
+	n.changeTimeouts(func(t *timeouts) {
+		// Checked under the lock, because another vote may win the election meanwhile, and noteElected must come last.
+		if n.raft.State() == raft.Candidate && n.leadership.load().leader == "" {
+			t.vote = max(t.vote, took)
+		}
+	})
 }
 
 // noteElected resets the election timeout after a leader is elected.
