@@ -62,7 +62,7 @@ func forEachFaultyCluster(t *testing.T, size int, change func(*Config), test fun
 			synctest.Test(t, func(t *testing.T) {
 				c := &faultyCluster{timeout: timeout, logs: make([]*impairedLog, size)}
 				c.memCluster = newMemCluster(t, size, func(i int, cfg *Config) {
-					c.logs[i] = &impairedLog{Log: clustertest.Log{InmemStore: cfg.Stores.Stable.(*raft.InmemStore)}}
+					c.logs[i] = &impairedLog{Log: cfg.Stores.Log.(clustertest.Log)}
 					cfg.Stores.Log = c.logs[i]
 					cfg.Stores.Probe = c.logs[i].sync
 					cfg.HeartbeatTimeout = timeout

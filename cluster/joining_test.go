@@ -38,7 +38,7 @@ func withEmptiedVoter(t *testing.T) (c *memCluster, leader, lost int) {
 	c.machines = append(c.machines, newMachine())
 	c.snaps = append(c.snaps, newSnapshots())
 	c.fatals = append(c.fatals, make(chan error, 16))
-	c.disk = append(c.disk, raft.NewInmemStore())
+	c.disk = append(c.disk, newMemDisk())
 	c.hub.holdEntries(server)
 	c.start(rejoined)
 	t.Cleanup(func() {

@@ -345,8 +345,10 @@ func (n *memNetwork) Close() error {
 type memCluster struct {
 	*testCluster
 	hub  *memHub
-	disk []*raft.InmemStore
+	disk []Stores
 }
+
+func newMemDisk() Stores { return Stores{Log: clustertest.NewLog(), Stable: clustertest.NewStable()} }
 
 // newMemCluster starts nodes in memory and waits until one leads. It must be
 // called in a synctest bubble, and closed there.
@@ -362,7 +364,7 @@ func newMemCluster(t *testing.T, size int, change func(i int, c *Config)) *memCl
 			}
 		}
 		cfg.Network = func(o wire.Options) (wire.Network, error) { return m.hub.join(o.NodeID), nil }
-		cfg.Stores = &Stores{Log: clustertest.Log{InmemStore: m.disk[next]}, Stable: m.disk[next]}
+		cfg.Stores = new(m.disk[next])
 		cfg.StableDB, cfg.WAL = "", ""
 		tell, id := cfg.OnFatal, cfg.NodeID
 		cfg.OnFatal = func(err error) {
@@ -380,7 +382,7 @@ func newMemCluster(t *testing.T, size int, change func(i int, c *Config)) *memCl
 		m.machines = append(m.machines, newMachine())
 		m.snaps = append(m.snaps, newSnapshots())
 		m.fatals = append(m.fatals, make(chan error, 16))
-		m.disk = append(m.disk, raft.NewInmemStore())
+		m.disk = append(m.disk, newMemDisk())
 		m.start(i)
 	}
 	m.form()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"cairn/cluster/clustertest"
 	"cairn/cluster/health"
 	"cairn/cluster/storage"
 	"cairn/cluster/wire"
@@ -17,7 +18,7 @@ import (
 
 func newTestReplica() (*replica, *memMachine, *recorded) {
 	m, f := newMachine(), newRecorded()
-	log := storage.NewLog(raft.NewInmemStore(), f.fatal, time.Minute, func(int, int64, time.Duration) {})
+	log := storage.NewLog(clustertest.NewLog(), f.fatal, time.Minute, func(int, int64, time.Duration) {})
 	return &replica{StateMachine: m, fatal: f.fatal, log: log, news: new(wire.News), commits: new(wire.Commits), stats: newMetrics(), timer: new(health.Stopwatch), changed: func() {}}, m, f
 }
 
@@ -67,7 +68,7 @@ func TestReplica_ApplyError(t *testing.T) {
 // At startup, a node replays the entries that it had applied before it stopped, and only then starts Raft.
 func TestReplay(t *testing.T) {
 	r, m, f := newTestReplica()
-	log := storage.NewLog(raft.NewInmemStore(), f.fatal, time.Minute, func(int, int64, time.Duration) {})
+	log := storage.NewLog(clustertest.NewLog(), f.fatal, time.Minute, func(int, int64, time.Duration) {})
 	var logs []*raft.Log
 	for i := uint64(5); i <= 100; i++ {
 		logs = append(logs, &raft.Log{Index: i, Term: 1, Type: raft.LogNoop})

@@ -17,8 +17,7 @@ import (
 )
 
 func TestStart_NeedsExpectOrJoin(t *testing.T) {
-	mem := raft.NewInmemStore()
-	cfg := Config{Members: Members{NodeID: "node"}, Stores: &Stores{Log: mem, Stable: mem}, OnFatal: func(err error) { t.Error(err) }}
+	cfg := Config{Members: Members{NodeID: "node"}, Stores: new(newMemDisk()), OnFatal: func(err error) { t.Error(err) }}
 	cfg.Raft.Bind, cfg.Gossip.Bind = "127.0.0.1:0", "127.0.0.1:0"
 	_, err := Start(t.Context(), cfg, newMachine(), newSnapshots())
 	if start := (*storage.StartError)(nil); !errors.As(err, &start) {

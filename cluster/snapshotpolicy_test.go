@@ -8,9 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/raft"
-
-	"cairn/cluster/clustertest"
 	"cairn/event"
 )
 
@@ -129,7 +126,6 @@ func TestCompact_SnapshotBehindTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3, func(_ int, cfg *Config) {
 			cfg.TrailingBytes = 1
-			cfg.Stores.Log = clustertest.Log{InmemStore: cfg.Stores.Stable.(*raft.InmemStore)} // behaves like raft-wal
 		})
 		defer c.closeAll()
 		l := c.leader()

@@ -58,10 +58,10 @@ func memStores(t *testing.T, log raft.LogStore, stable raft.StableStore) *Stores
 // build returns stores with this state.
 func (d diskState) build(t *testing.T) (*Stores, *diskMachine, Snapshots) {
 	t.Helper()
-	mem := raft.NewInmemStore()
-	s := memStores(t, mem, mem)
+	stable := clustertest.NewStable()
+	s := memStores(t, clustertest.NewLog(), stable)
 	if d.term > 0 {
-		if err := mem.SetUint64(keyTerm, d.term); err != nil {
+		if err := stable.SetUint64(keyTerm, d.term); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -241,9 +241,14 @@ func (m *diskMachine) Cut() error {
 func (m *diskMachine) Restore(source io.ReadCloser) error {
 	m.restores++
 	var held struct{ Index uint64 }
-	err := json.NewDecoder(source).Decode(&held)
+	if err := errors.Join(json.NewDecoder(source).Decode(&held), source.Close()); err != nil {
+		return err
+	}
+	if held.Index < m.durable {
+		return fmt.Errorf("the snapshot is as of index %d, but the machine has index %d", held.Index, m.durable)
+	}
 	m.durable = held.Index
-	return err
+	return nil
 }
 
 // Entries that were applied before a restart are protected from truncation, even before they have been replayed.
