@@ -54,6 +54,9 @@ func (m model) check(t *testing.T) {
 		for state, n := range r.reached {
 			reached[state] += n
 		}
+		if done := i + 1; done%m.seeds == 0 && done < seeds {
+			t.Logf("%d of %d runs", done, seeds)
+		}
 	}
 
 	t.Logf("%9d runs without a violation", seeds)
