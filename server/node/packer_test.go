@@ -183,6 +183,10 @@ func TestPacker_Recompresses(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually.True(t, "the upgrade", func() bool { return n.Machine().ClusterVersion() >= event.ClusterVersionSmallBlocks })
+	// The upgrade seals the last segment, which only a savepoint makes eligible. A background task would take that at any time.
+	if err := n.Cluster().Snapshot(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 	room := *n.PackerRoom()
 	*n.PackerRoom() = func() space.Room { return space.Room{Free: 2<<20 + 1, Reserve: 1 << 20} }
 	for n.Pack(t.Context()) {
