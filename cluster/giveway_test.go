@@ -235,6 +235,22 @@ func TestGiveWay_WinnerIsBehind(t *testing.T) {
 	})
 }
 
+// One of the other voters hangs on the same entry as the leader. It has the whole Raft log, but could not serve either.
+func TestGiveWay_NotToVoterThatLacksTheEntry(t *testing.T) {
+	for offset := 1; offset <= 2; offset++ { // in both orders, because the first of two equal logs is preferred
+		forEachFaultyCluster(t, 3, nil, func(t *testing.T, c *faultyCluster) {
+			old, term := c.leader(), c.term()
+			hung, healthy := (old+offset)%3, (old+3-offset)%3
+			c.hangApply(old)
+			c.hangApply(hung)
+			c.serviceResumes(healthy, c.timeout+giveWaySlack)
+			if got := c.term(); got != term+1 {
+				t.Errorf("the term rose from %d to %d, want one election", term, got)
+			}
+		})
+	}
+}
+
 // The former leader's apply queue fills, but that delays no append while the other voters form a quorum.
 func TestGiveWay_FullQueueOutsideQuorum(t *testing.T) {
 	forEachFaultyCluster(t, 3, nil, func(t *testing.T, c *faultyCluster) {

@@ -223,6 +223,29 @@ func TestPrepare_DamagedEntry(t *testing.T) {
 	}
 }
 
+// A snapshot only lists the segments. While one of them is damaged, the Raft log may have the last copy of its events.
+func TestPrepare_KeepsLogWithLastCopy(t *testing.T) {
+	errDamaged := errors.New("a segment is damaged")
+	for name, disk := range map[string]diskState{
+		"log ends before the snapshot":        {term: 2, first: 3, terms: terms(1, 8, 2), snapshot: 15, snapTerm: 2, held: 14, durable: 14},
+		"log of another term at the snapshot": {term: 3, first: 3, terms: terms(1, 8, 2), snapshot: 9, snapTerm: 3, held: 9, durable: 9},
+	} {
+		s, m, snaps := disk.build(t)
+		s.options.DamagedSince = func(first uint64) error {
+			if first != 3 {
+				t.Errorf("%s: the segments were checked from index %d, want 3", name, first)
+			}
+			return errDamaged
+		}
+		if _, err := s.Prepare(m, snaps); !errors.Is(err, errDamaged) {
+			t.Errorf("%s: Prepare returned %v, want %v", name, err, errDamaged)
+		}
+		if last, err := s.Log.LastIndex(); last != 10 || err != nil {
+			t.Errorf("%s: the log ends at %d with error %v, want it to end at 10 as before", name, last, err)
+		}
+	}
+}
+
 // diskMachine is what the stores see of the state machine's disk.
 type diskMachine struct {
 	durable, tail uint64

@@ -53,6 +53,11 @@ func (n *Node) DamagedSince(fs vfs.FS) func(uint64) error {
 	return newRecentDamage(n.machine.Storage(), fs).since
 }
 
+// DeleteIfRedundant continues the task "moved-aside" after it has found the node established, and the data in dir replaced.
+func (n *Node) DeleteIfRedundant(ctx context.Context, dir string) error {
+	return newOldData(n).deleteIfRedundant(ctx, dir)
+}
+
 // NoteFatal handles a fatal error, and returns what Options.OnFatal would receive.
 func (n *Node) NoteFatal(err error) error { return n.repair.noteDamage(err) }
 
