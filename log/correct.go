@@ -3,10 +3,12 @@ package eventlog
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"hash/crc32"
 	"io"
 	"math"
 	"math/bits"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -33,8 +35,8 @@ func Correct(fs vfs.FS, path string) (corrected bool, err error) {
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	t := &trial{File: f, fs: fs, path: path, size: info.Size(), bit: noBit}
-	if !t.search() {
-		return false, nil
+	if found, err := t.search(); !found {
+		return false, err
 	}
 	var b [1]byte
 	offset := t.bit / 8
@@ -45,16 +47,24 @@ func Correct(fs vfs.FS, path string) (corrected bool, err error) {
 	return true, errors.Join(err, f.Sync())
 }
 
-// search sets t.bit to the bit that has flipped, and reports whether there is one.
-func (t *trial) search() bool {
+// search sets t.bit to the bit that has flipped, and reports whether there is one. It returns an error if a read has failed
+// for another reason than damage, because callers give up the events that it cannot correct.
+func (t *trial) search() (found bool, err error) {
 	suspects, intact := t.suspects()
 	for _, t.bit = range suspects {
-		if t.bit != noBit && t.passes(intact) {
-			return true
+		found = t.bit != noBit && t.passes(intact)
+		if found {
+			break
 		}
 	}
-	t.bit = noBit
-	return false
+	if failure := t.failure.Load(); failure != nil {
+		found = false
+		err = fmt.Errorf("search %s for a flipped bit: %w", t.path, *failure)
+	}
+	if !found {
+		t.bit = noBit
+	}
+	return found, err
 }
 
 const noBit = -1
@@ -66,6 +76,21 @@ type trial struct {
 	path string
 	size int64
 	bit  int64 // 8 times the file offset plus the bit's index, or noBit
+
+	failure atomic.Pointer[error] // the first error that is no sign of damage; atomic because readers work ahead
+}
+
+// note returns err, and remembers it unless it is a sign of damage.
+func (t *trial) note(err error) error {
+	if err != nil && err != io.EOF && !Lost(err) {
+		t.failure.CompareAndSwap(nil, new(err))
+	}
+	return err
+}
+
+func (t *trial) Stat() (vfs.FileInfo, error) {
+	info, err := t.File.Stat()
+	return info, t.note(err)
 }
 
 func (t *trial) ReadAt(p []byte, off int64) (int, error) {
@@ -74,7 +99,7 @@ func (t *trial) ReadAt(p []byte, off int64) (int, error) {
 	if i >= 0 && i < int64(n) {
 		p[i] ^= 1 << (t.bit % 8)
 	}
-	return n, err
+	return n, t.note(err)
 }
 
 // Close does nothing, because the next trial needs the file.
@@ -82,12 +107,16 @@ func (t *trial) Close() error { return nil }
 
 // open returns the uncompressed view of the segment. If only reading the header fails, it returns both a file and an error.
 func (t *trial) open() (*file, error) {
+	torn, err := tornPayloadsNextTo(t.fs, t.path)
+	if err != nil {
+		return nil, t.note(err)
+	}
 	unpacked, err := unpack(t)
 	if err != nil {
 		return nil, err
 	}
 	base, _ := parseSegmentName(t.fs.PathBase(t.path))
-	f := &file{File: unpacked, path: t.path, erased: tornPayloadsNextTo(t.fs, t.path)}
+	f := &file{File: unpacked, path: t.path, erased: torn}
 	return f, f.readHeader(base)
 }
 

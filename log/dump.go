@@ -58,8 +58,12 @@ func Dump(fs vfs.FS, path string, visit func(Piece) error) error {
 	if err != nil {
 		return fmt.Errorf("stat %s: %w", path, err)
 	}
+	torn, err := tornPayloadsNextTo(fs, path)
+	if err != nil {
+		return err
+	}
 	d := dumper{visit: visit, size: info.Size(), footer: -1}
-	d.frameReader = frameReader{window: window{file: f}, path: path, limit: d.size, erased: tornPayloadsNextTo(fs, path)}
+	d.frameReader = frameReader{window: window{file: f}, path: path, limit: d.size, erased: torn}
 	defer d.release()
 	if err := d.header(f); err != nil {
 		return err

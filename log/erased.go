@@ -149,12 +149,17 @@ func readWipeProgress(d directory) (*wipeProgress, error) {
 
 // tornPayloadsNextTo returns a predicate for the payloads that a crash left partially overwritten, according to the ERASED
 // file next to path.
-func tornPayloadsNextTo(fs vfs.FS, path string) Erased {
+func tornPayloadsNextTo(fs vfs.FS, path string) (Erased, error) {
 	w, err := readWipeProgress(directory{fs, fs.PathDir(path)})
-	if err != nil || len(w.inProgress) == 0 {
-		return nil // Open reports the error
+	switch {
+	case Lost(err) || errors.Is(err, ErrFormat):
+		return nil, nil // Open reports the error
+	case err != nil:
+		return nil, err // without the list, a torn payload would be taken for damage
+	case len(w.inProgress) == 0:
+		return nil, nil
 	}
-	return w.isInProgress
+	return w.isInProgress, nil
 }
 
 // ResetWipeProgress writes the ERASED file in directory to, for segments taken from directory from (which may be the same). It

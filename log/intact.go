@@ -110,8 +110,14 @@ func (p *intactPart) read(use func(*file) error) error {
 		return err
 	}
 	defer t.File.Close()
-	if p.corrected && !t.search() {
-		return &CorruptError{File: p.path, Reason: "no single bit explains the damage"}
+	if p.corrected {
+		found, err := t.search()
+		if err != nil {
+			return err
+		}
+		if !found {
+			return &CorruptError{File: p.path, Reason: "no single bit explains the damage"}
+		}
 	}
 	f, err := t.open()
 	if err != nil {

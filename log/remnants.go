@@ -72,7 +72,9 @@ func (s *remnantSearch) file(fs vfs.FS, path string, visit func(*Remnant) error)
 		return unlessLost(err)
 	}
 	defer t.File.Close()
-	t.search() // corrects a single flipped bit, if that explains the damage
+	if _, err := t.search(); err != nil { // corrects a single flipped bit, if that explains the damage
+		return err
+	}
 	f, err := t.open()
 	if f == nil {
 		f = &file{File: t, path: path, size: t.size} // the first sector is unreadable

@@ -1,6 +1,7 @@
 package eventlog
 
 import (
+	"errors"
 	"io"
 	"math"
 
@@ -64,10 +65,14 @@ func openSegment(fs vfs.FS, path string) (*file, error) {
 		return nil, &CorruptError{File: path, Reason: "not the name of a segment"}
 	}
 	f, err := openFile(fs, path, base)
-	if err == nil {
-		f.erased = tornPayloadsNextTo(fs, path)
+	if err != nil {
+		return nil, err
 	}
-	return f, err
+	f.erased, err = tornPayloadsNextTo(fs, path)
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
 }
 
 // verify checks all of a sealed segment and returns it.
