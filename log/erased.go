@@ -156,8 +156,6 @@ func tornPayloadsNextTo(fs vfs.FS, path string) (Erased, error) {
 		return nil, nil // Open reports the error
 	case err != nil:
 		return nil, err // without the list, a torn payload would be taken for damage
-	case len(w.inProgress) == 0:
-		return nil, nil
 	}
 	return w.isInProgress, nil
 }

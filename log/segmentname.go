@@ -23,12 +23,11 @@ func SegmentName(base uint64) string {
 // parseSegmentName returns the first position encoded in a segment file name. ok is false if name is not a segment
 // name.
 func parseSegmentName(name string) (base uint64, ok bool) {
-	digits, found := strings.CutSuffix(name, segmentSuffix)
-	if !found || len(digits) != baseDigits {
+	base, err := strconv.ParseUint(strings.TrimSuffix(name, segmentSuffix), 10, 64)
+	if err != nil || base == 0 || SegmentName(base) != name {
 		return 0, false
 	}
-	base, err := strconv.ParseUint(digits, 10, 64)
-	return base, err == nil && base > 0 && SegmentName(base) == name
+	return base, true
 }
 
 func isZero(b []byte) bool {

@@ -292,9 +292,6 @@ func (w *fileWriter) copy(r io.Reader, read func(n int64)) error {
 
 // write appends p to the file. The underlying vfs.File may modify p.
 func (w *fileWriter) write(p []byte) error {
-	if len(p) == 0 {
-		return nil
-	}
 	if _, err := w.f.WriteAt(p, w.offset); err != nil {
 		return fmt.Errorf("write %s: %w", w.path, err)
 	}
