@@ -220,3 +220,41 @@ func TestHandles_CloseAfterLastRead(t *testing.T) {
 		t.Errorf("%d files are open after both reads have finished, want none", got)
 	}
 }
+
+// failingWriter fails only its first write.
+type failingWriter struct{ writes int }
+
+func (w *failingWriter) Write(p []byte) (int, error) {
+	w.writes++
+	if w.writes == 1 {
+		return 0, errTransient
+	}
+	return len(p), nil
+}
+
+// An upload with a hole must not count as complete.
+func TestExcerpt_OneFailedWrite(t *testing.T) {
+	l := createTest(t, vfs.NewMem(), 1<<20, testScript(1, 3, 1))
+	defer closeTest(t, l)
+	e, err := l.Excerpt(1, 3, false /* whole */)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := e.WriteTo(&failingWriter{}); !errors.Is(err, errTransient) {
+		t.Errorf("got error %v, want that of the write", err)
+	}
+}
+
+// A recovery needs an event's frame to tell which Raft entry has added it.
+func TestRemnants_ReportIntactFrames(t *testing.T) {
+	frames := testScript(1, 3, 1)
+	err := Remnants(placeFiles(t, testFiles(t, 1<<20, frames)), "log", 0, nil, func(r *Remnant) error {
+		if want := frames[r.Event.Position-1].index; r.Frame.Index != want {
+			t.Errorf("position %d has Raft index %d, want %d", r.Event.Position, r.Frame.Index, want)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -230,14 +230,17 @@ func TestScanBack_DescendingOffsets(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	put32(len(b)-trailerSize-tableEntry, uint32(end.footer)+1)(b) // the last record begins after its end
+	lastEntry := len(b) - trailerSize - tableEntry
+	put32(lastEntry-tableEntry, binary.LittleEndian.Uint32(b[lastEntry:])+1)(b) // the previous record begins after its end
 	l := openTest(t, placeFiles(t, all), frames[len(frames)-1].last())
 	defer closeTest(t, l)
 
 	s := l.ScanBack(end.last)
 	defer s.Close()
-	if s.Next() {
-		t.Errorf("the scan returned position %d, want none", s.Event().Position)
+	for s.Next() {
+		if got := s.Event().Position; got != end.last {
+			t.Errorf("the scan returned position %d, want only %d", got, end.last)
+		}
 	}
 	wantInvalid(t, "the scan", s.Err())
 }

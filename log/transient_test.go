@@ -82,14 +82,21 @@ func TestInspection_TransientErrorIsNoDamage(t *testing.T) {
 	}
 }
 
+// A packed file whose header cannot be read must not be taken for an uncompressed one.
+func TestVerifySegment_TransientErrorInPackedFile(t *testing.T) {
+	name, packed, _ := packedSegment(t, codecLZ4)
+	failEachOperation(t, placeFiles(t, map[string][]byte{name: packed}), func(fs vfs.FS) (string, error) {
+		info, err := VerifySegment(fs, "log/"+name)
+		return fmt.Sprint(info), err
+	})
+}
+
 func failEachOperation(t *testing.T, fs vfs.FS, inspect func(vfs.FS) (string, error)) {
 	// inspectFailing lets the operation with a number fail, and returns how many there were.
 	inspectFailing := func(number int) (result string, operations int, err error) {
-		result, err = inspect(failingWhen(fs, func(errorfs.Op) bool {
-			operations++
-			return operations == number
-		}))
-		return result, operations, err
+		var count atomic.Int64
+		result, err = inspect(failingWhen(fs, func(errorfs.Op) bool { return count.Add(1) == int64(number) }))
+		return result, int(count.Load()), err
 	}
 	want, operations, err := inspectFailing(0)
 	if err != nil {

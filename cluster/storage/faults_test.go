@@ -105,6 +105,32 @@ func TestPatientFS_Syncs(t *testing.T) {
 	}
 }
 
+// A file that stays open or undeleted keeps its erased payloads on the disk.
+func TestPatientFS_ReleasesFiles(t *testing.T) {
+	dir, disk := t.TempDir(), patientFS{walfs.New(), &diskSpace{}}
+	f, err := disk.Create(dir, "1.wal", 4096)
+	succeed(t, err)
+	_, err = f.WriteAt([]byte("entry"), 0)
+	succeed(t, err, f.Close())
+	if _, err := f.ReadAt(make([]byte, 1), 0); !errors.Is(err, os.ErrClosed) {
+		t.Errorf("a read after Close returned %v, want %v", err, os.ErrClosed)
+	}
+	if err := disk.Delete(filepath.Dir(dir), filepath.Base(dir)); err == nil {
+		t.Error("deleting a directory with a file returned no error, want that of the file system")
+	}
+}
+
+// raft-wal could take the remains of a torn write for the end of a later one.
+func TestTail_WipeWithFailedRead(t *testing.T) {
+	dir, meta := t.TempDir(), &memMeta{}
+	rotating(t, dir, meta)
+	disk := newHookedWALFS()
+	disk.beforeRead = func() error { return syscall.ENOMEM }
+	if err := (&tail{info: meta.state.Segments[0]}).wipe(dir, disk); !errors.Is(err, syscall.ENOMEM) {
+		t.Errorf("got %v, want the error of the read", err)
+	}
+}
+
 // Startup overwrites what it takes for a torn write. If any one read fails, all entries must therefore survive.
 func TestOpenWAL_FailedReadIsNoTornWrite(t *testing.T) {
 	for failing := 1; ; failing++ {
@@ -228,6 +254,38 @@ func TestAcknowledged_FullDisk(t *testing.T) {
 	succeed(t, mark.close())
 }
 
+func TestAcknowledged_FailedSync(t *testing.T) {
+	var broken atomic.Bool
+	fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileSyncData && broken.Load() {
+			return syscall.EIO
+		}
+		return nil
+	}))
+	mark := newAcknowledged(&endings{}, Progress{})
+	succeed(t, mark.create(fs, AcknowledgedFile))
+	broken.Store(true)
+	if err := mark.syncFile(mark.files[0]); !errors.Is(err, syscall.EIO) {
+		t.Errorf("got %v, want the error of the sync", err)
+	}
+	broken.Store(false)
+	succeed(t, mark.close())
+}
+
+// Nothing would write the later entries.
+func TestPendingWrites_AfterFailure(t *testing.T) {
+	var writes pendingWrites
+	writes.init()
+	fail := func([]*raft.Log) error { return syscall.EIO }
+	succeed(t, writes.add(commands(1, 1), fail))
+	if err := writes.wait(1); !errors.Is(err, syscall.EIO) {
+		t.Fatalf("waiting for the first entry returned %v, want the error of its write", err)
+	}
+	if err := writes.add(commands(2, 2), fail); !errors.Is(err, syscall.EIO) {
+		t.Errorf("adding a second entry returned %v, want the earlier error", err)
+	}
+}
+
 // Releases before cluster version 9 would take the checksum for a part of the value.
 func TestAddChecksums_WaitsForClusterVersion(t *testing.T) {
 	under := raft.NewInmemStore()
@@ -257,6 +315,36 @@ func TestOpen_OneStoreIsMissing(t *testing.T) {
 		if refusal, ok := errors.AsType[*StartError](err); !ok || !refusal.Rejoin() || refusal.File != wantFile {
 			t.Errorf("without %s: got %v, want a rejoin because of %s", name, err, wantFile)
 		}
+	}
+}
+
+// With its other meta page, the database would open at an earlier state, which may lack the last vote.
+func TestOpen_StableStoreWithoutMetaPage(t *testing.T) {
+	o := optionsIn(t, t.TempDir())
+	s, err := Open(o)
+	succeed(t, err)
+	castVote(t, s.stable, 3)
+	succeed(t, s.Close())
+	b, err := os.ReadFile(o.StableDB)
+	succeed(t, err)
+	clear(b[os.Getpagesize():][:512])
+	succeed(t, os.WriteFile(o.StableDB, b, 0o600))
+
+	s, err = Open(o)
+	if err == nil {
+		succeed(t, s.Close())
+	}
+	if !asksToRejoin(err) {
+		t.Errorf("got %v, want a rejoin", err)
+	}
+}
+
+// A rejoin gives up the node's data, so a file that cannot be inspected must not count as missing.
+func TestOpen_StableStoreCannotBeInspected(t *testing.T) {
+	o := optionsIn(t, t.TempDir())
+	succeed(t, os.Symlink(o.StableDB, o.StableDB), os.WriteFile(filepath.Join(o.WAL, "1.wal"), nil, 0o600))
+	if _, err := Open(o); !errors.Is(err, syscall.ELOOP) {
+		t.Errorf("got %v, want the error of the file system", err)
 	}
 }
 

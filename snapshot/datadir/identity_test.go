@@ -19,9 +19,16 @@ import (
 // These tests check that nothing replaces the identity of a directory, or takes a used directory for a new one.
 
 func TestOpen_OnlyOnePartIsLeft(t *testing.T) {
-	for _, part := range []string{"logs", "raft"} {
+	for _, part := range []string{"logs", "raft", nodeFile} {
 		fs := vfs.NewMem()
-		must(t, fs.MkdirAll("/data/"+part, 0o700))
+		must(t, openMem(t, fs, "/data").Close())
+		names, err := fs.List("/data")
+		must(t, err)
+		for _, name := range names {
+			if name != part {
+				must(t, fs.RemoveAll("/data/"+name))
+			}
+		}
 		if _, err := Open(fs, "/data", fake(fs)); !errors.As(err, new(*MissingPartError)) {
 			t.Errorf("with only %s: got %v, want a *MissingPartError", part, err)
 		}
@@ -39,10 +46,10 @@ func TestOpen_WithoutBuildCreatesNothing(t *testing.T) {
 	}
 }
 
-// Open deletes its own staging directories, but not a user's file with such a name.
-func TestOpen_FileWithStagingName(t *testing.T) {
+// Open deletes its own staging directories, but not one in which a familiar name is a user's file.
+func TestOpen_UsersFileInStagingDirectory(t *testing.T) {
 	dir := t.TempDir()
-	placeFile(t, dir+"/"+buildingName, "the user's")
+	placeFile(t, dir+"/"+buildingName+"/logs", "the user's")
 	if _, err := Open(vfs.Default, dir, fake(vfs.Default)); !errors.As(err, new(*ForeignError)) {
 		t.Errorf("got %v, want a *ForeignError", err)
 	}
