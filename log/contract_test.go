@@ -163,6 +163,16 @@ func TestCheck_DamagedWipeProgress(t *testing.T) {
 	}
 }
 
+// Open reports a damaged ERASED file. It must not keep a recovery from reading the segments.
+func TestFindIntact_DamagedWipeProgress(t *testing.T) {
+	all := testFiles(t, 1<<20, testScript(1, 3, 1))
+	all[ErasedName] = []byte("damaged")
+	intact, err := FindIntact(IntactOptions{FS: placeFiles(t, all), Dir: "log", Progress: func(uint64) error { return nil }})
+	if err != nil || intact.Last.Last != 3 {
+		t.Errorf("got %+v and error %v, want all 3 events", intact, err)
+	}
+}
+
 // Callers wait and retry after ErrInsideFrame, but must repair a damaged segment.
 func TestExcerpt_DamageIsNotInsideFrame(t *testing.T) {
 	fs := vfs.NewMem()

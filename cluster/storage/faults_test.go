@@ -319,7 +319,7 @@ func TestOpen_OneStoreIsMissing(t *testing.T) {
 }
 
 // With its other meta page, the database would open at an earlier state, which may lack the last vote.
-func TestOpen_StableStoreWithoutMetaPage(t *testing.T) {
+func TestOpen_StableStoreWithInvalidMetaPage(t *testing.T) {
 	o := optionsIn(t, t.TempDir())
 	s, err := Open(o)
 	succeed(t, err)
@@ -327,7 +327,8 @@ func TestOpen_StableStoreWithoutMetaPage(t *testing.T) {
 	succeed(t, s.Close())
 	b, err := os.ReadFile(o.StableDB)
 	succeed(t, err)
-	clear(b[os.Getpagesize():][:512])
+	const checksumOffset = 72 // in a meta page
+	clear(b[os.Getpagesize()+checksumOffset:][:8])
 	succeed(t, os.WriteFile(o.StableDB, b, 0o600))
 
 	s, err = Open(o)
