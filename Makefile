@@ -25,6 +25,8 @@ VOTERS    ?= 3
 JEPSENFLAGS ?=
 RELEASESFLAGS ?=
 SALVAGEFLAGS ?=
+GUARDSFLAGS ?=
+PACKAGE   ?= ./log
 SCALEFLAGS ?=
 PEERSFLAGS ?=
 BEFORE    ?=
@@ -50,7 +52,7 @@ RACE_ALL := $(RACE) ./server/... ./feature/rows/... ./feature/removal ./httpapi/
 	./jepsen-lite/disk ./jepsen-lite/workload
 
 .DEFAULT_GOAL := help
-.PHONY: help build install dist site image run test stress soak modules race generate lint lint-source lint-tools lint-analysis consistency fuzz bench bench-peers bench-scale jepsen releases salvage models sim torture kubernetes check clean
+.PHONY: help build install dist site image run test stress soak modules race generate lint lint-source lint-tools lint-analysis consistency fuzz bench bench-peers bench-scale jepsen releases salvage guards models sim torture kubernetes check clean
 
 help: ## show this list
 	@echo 'make TARGET'
@@ -211,6 +213,9 @@ releases: build ## check that random schema releases change no business result (
 
 salvage: build ## damage the files of real nodes, and check that intact events can be recovered (options in SALVAGEFLAGS)
 	go run ./jepsen-lite/salvage $(SALVAGEFLAGS)
+
+guards: ## disable each early return of PACKAGE once, and list those that no test notices (options in GUARDSFLAGS)
+	@go run ./jepsen-lite/guards $(GUARDSFLAGS) $(PACKAGE)
 
 models: ## check Raft's invariants in SEEDS runs of the cluster model and ten times as many of the follower model, starting at seed SEED
 	go test -vet=off -ldflags=-s -c -o bin/models.test ./cluster

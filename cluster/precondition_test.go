@@ -7,11 +7,13 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/hashicorp/raft"
 
+	"cairn/cluster/storage"
 	"cairn/cluster/wire"
 	"cairn/event"
 )
@@ -229,5 +231,42 @@ func TestForward_MalformedMessages(t *testing.T) {
 		if _, err := decodeForwarded(b, 2); !errors.Is(err, errForwardForm) {
 			t.Errorf("a response with %s: got %v, want %v", name, err, errForwardForm)
 		}
+	}
+}
+
+// A barrier can be applied after its node has lost the leadership. It then proves nothing about the entries of later leaders.
+func TestBarrier_DeposedMeanwhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newMemCluster(t, 3, nil)
+		defer c.closeAll()
+		l := c.leader()
+		hold := make(chan struct{})
+		c.machines[l].mu.Lock()
+		c.machines[l].hold = hold
+		c.machines[l].mu.Unlock()
+		go c.nodes[l].Propose(t.Context(), one("slow")) // its outcome does not matter
+		synctest.Wait()
+
+		result := make(chan error, 1)
+		go func() {
+			_, err := c.nodes[l].barrier(t.Context())
+			result <- err
+		}()
+		time.Sleep(20 * time.Millisecond) // the barrier is committed, and waits for the state machine
+		c.hub.setCut(nodeID(l), true)
+		time.Sleep(5 * time.Second)
+		close(hold)
+		if err := <-result; !errors.Is(err, errDeposed) {
+			t.Errorf("the barrier of a deposed leader returned %v, want %v", err, errDeposed)
+		}
+	})
+}
+
+// A standby that formed a cluster of its own would take appends that the real cluster never sees.
+func TestStart_EmptyStandbyNeedsJoin(t *testing.T) {
+	cfg := Config{Members: Members{NodeID: "node", Expect: 1, Standby: true}, Stores: new(newMemDisk()), OnFatal: func(err error) { t.Error(err) }}
+	cfg.Raft.Bind, cfg.Gossip.Bind = "127.0.0.1:0", "127.0.0.1:0"
+	if _, err := Start(t.Context(), cfg, newMachine(), newSnapshots()); !errors.As(err, new(*storage.StartError)) {
+		t.Errorf("starting an empty standby without -join returned %v, want a *StartError", err)
 	}
 }

@@ -79,6 +79,11 @@ func TestRaftLog_HoldsDuringARead(t *testing.T) {
 	if _, err := l.Holds(9, 2); !errors.Is(err, io.ErrClosedPipe) {
 		t.Errorf("holds an unreadable entry: got error %v, want that of the read", err)
 	}
+	l.base.Store(&EntryID{2, 9})
+	racing.beforeRead = func() error { return io.ErrClosedPipe }
+	if err := l.GetLog(9, new(raft.Log)); !errors.Is(err, io.ErrClosedPipe) {
+		t.Errorf("reading the snapshot's last entry: got error %v, want that of the read instead of a placeholder", err)
+	}
 }
 
 // After an install, Raft still asks for the entries that it remembers, until it has stored others.

@@ -249,3 +249,42 @@ func TestLeaderTransport_AdaptsToASlowLink(t *testing.T) {
 		}
 	})
 }
+
+// earlierFollower is a follower of release 0.10 whose log ended with a conflicting entry at the index of its snapshot. It still
+// remembers that entry, and rejects every request that names it.
+type earlierFollower struct {
+	Transport
+	end uint64
+}
+
+func (f earlierFollower) InstallSnapshot(_ raft.ServerID, _ raft.ServerAddress, _ *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, _ io.Reader) error {
+	resp.Success = true
+	return nil
+}
+
+func (f earlierFollower) AppendEntries(_ raft.ServerID, _ raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	*resp = raft.AppendEntriesResponse{Term: args.Term, LastLog: f.end, Success: args.PrevLogEntry == 0}
+	return nil
+}
+
+// The leader skips the check of the previous entry only for the entry with which the follower's installed snapshot ends.
+func TestLeaderTransport_AfterInstall(t *testing.T) {
+	for name, c := range map[string]struct {
+		installed, followerEnd uint64
+		accepted               bool
+	}{
+		"after the snapshot":     {7, 7, true},
+		"after another snapshot": {5, 7, false},
+		"with a longer log":      {7, 9, false},
+	} {
+		tr := &LeaderTransport{Transport: earlierFollower{end: c.followerEnd}, Written: func() uint64 { return 9 }}
+		var resp raft.AppendEntriesResponse
+		err := errors.Join(
+			tr.InstallSnapshot("b", "", &raft.InstallSnapshotRequest{LastLogIndex: c.installed}, new(raft.InstallSnapshotResponse), nil),
+			tr.AppendEntries("b", "", &raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 7, Entries: []*raft.Log{{Index: 8}}}, &resp),
+		)
+		if err != nil || resp.Success != c.accepted {
+			t.Errorf("%s: got success %t and error %v, want success %t", name, resp.Success, err, c.accepted)
+		}
+	}
+}

@@ -177,3 +177,30 @@ func TestKeepAside_WithoutRaftLog(t *testing.T) {
 		t.Errorf("got %v, want no error", err)
 	}
 }
+
+// beforeLock calls a function when a lock is about to be taken.
+type beforeLock struct {
+	vfs.FS
+	do func()
+}
+
+func (fs beforeLock) Lock(name string) (io.Closer, error) {
+	fs.do()
+	return fs.FS.Lock(name)
+}
+
+// Another process may move the data away between the first look at a directory and its lock.
+func TestOpen_EmptiedBeforeTheLock(t *testing.T) {
+	fs := vfs.NewMem()
+	must(t, openMem(t, fs, "/data").Close())
+	empty := func() {
+		names, err := fs.List("/data")
+		must(t, err)
+		for _, name := range names {
+			must(t, fs.RemoveAll("/data/"+name))
+		}
+	}
+	if _, err := Open(beforeLock{fs, empty}, "/data", Options{}); !errors.Is(err, ErrMissing) {
+		t.Errorf("got %v, want %v", err, ErrMissing)
+	}
+}
