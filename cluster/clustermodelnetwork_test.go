@@ -232,9 +232,10 @@ func (p *scheduledPipeline) collect() {
 	for {
 		select {
 		case f := <-p.sent:
-			f.err = f.wait()
-			if f.err != nil {
-				p.broken.Store(true)
+			f.err = io.EOF // as on a connection, the first failure ends the wait for all later responses
+			if !p.broken.Load() {
+				f.err = f.wait()
+				p.broken.Store(f.err != nil)
 			}
 			select {
 			case p.done <- f:
