@@ -1,7 +1,6 @@
 package removal
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -20,6 +19,7 @@ type DeleteRequest struct {
 	EventID          string   // ID of the deletion's final event, derived from the idempotency key; empty without a key
 	Requester        string   // the requester, as supplied by the client
 	partlyCommitted  bool     // part of the deletion has already committed
+	continues        bool     // this is a batch of a deletion by prefix, and another batch follows
 }
 
 // expectedVersionBelow returns the largest expected version that is less than version, or 0 if there is none.
@@ -47,7 +47,9 @@ func (remover *Remover) planDeletion(ctx context.Context, request *DeleteRequest
 		return plan, 0, &fsm.RefusedError{Reason: fsm.TooOldToDelete(version)}
 	}
 
-	plan, err = PlanDeletion(ctx, remover.Reads, request.Target)
+	targets := []DeleteTarget{request.Target}
+	plan, err = remover.planUpToFirstCommand(ctx, request.EventID, targets)
+	request.Target = targets[0]
 	if err != nil {
 		if invalid, ok := errors.AsType[*event.InvalidError](err); ok {
 			err = task.Reject(api.CodeInvalidRequest, "%v", invalid)
@@ -64,14 +66,14 @@ func (remover *Remover) planDeletion(ctx context.Context, request *DeleteRequest
 		return plan, 0, err
 	}
 	if version > 0 && len(request.ExpectedVersions) > 0 && !slices.Contains(request.ExpectedVersions, version) {
-		earlierAttemptCommitted, err := remover.hasDeletionEvent(request.firstEventID())
+		earlierAttemptCommitted, err := remover.hasDeletionEvent(firstEventID(request.EventID))
 		if err != nil {
 			return plan, 0, err
 		}
 		// A partly committed deletion must finish although the stream has grown. Limit it to the expected version, which
 		// keeps the newer events.
 		if request.partlyCommitted || earlierAttemptCommitted {
-			request.Target.BeforeVersion = cmp.Or(request.Target.BeforeVersion, request.expectedVersionBelow(version)+1)
+			request.Target.BeforeVersion = earliest(request.Target.BeforeVersion, request.expectedVersionBelow(version)+1)
 			request.ExpectedVersions = nil
 			return remover.planDeletion(ctx, request)
 		}
@@ -152,8 +154,8 @@ func (remover *Remover) PreviewDeletion(ctx context.Context, request *DeleteRequ
 // maxDeletionAttempts is the maximum number of attempts for a deletion that conflicts with concurrent appends.
 const maxDeletionAttempts = 20
 
-// Delete commits a deletion and waits until this node hides the events. It can be retried after any error. A retry with
-// the same idempotency key does not delete events appended since the first deletion.
+// Delete commits a deletion and waits until this node hides the events. It can be retried after any error. With an
+// idempotency key, no attempt deletes events that were appended after the deletion's first command.
 func (remover *Remover) Delete(ctx context.Context, request *DeleteRequest) (api.Deletion, error) {
 	result := api.Deletion{Stream: request.Target.Stream}
 	for attempt := 1; ; attempt++ {
@@ -202,34 +204,6 @@ func (remover *Remover) Delete(ctx context.Context, request *DeleteRequest) (api
 	}
 }
 
-// firstEventID returns the ID of the first event of a multi-part deletion, or "" if there is no idempotency key.
-func (r *DeleteRequest) firstEventID() string {
-	if r.EventID == "" {
-		return ""
-	}
-	return r.EventID + "-first"
-}
-
-// hasDeletionEvent reports whether the $deletions stream contains an event with the given ID.
-func (remover *Remover) hasDeletionEvent(id string) (bool, error) {
-	position, err := remover.deletionPosition(id)
-	return position > 0, err
-}
-
-// deletionPosition returns the position of the event of the $deletions stream with the given ID, or 0.
-func (remover *Remover) deletionPosition(id string) (uint64, error) {
-	if id == "" {
-		return 0, nil
-	}
-	v := remover.Reads.View(0)
-	defer v.Close()
-	position, known, err := v.Lookup(id, event.StreamDeletions)
-	if !known {
-		return 0, err
-	}
-	return position, err
-}
-
 // commitDeletion commits the plan's commands, one for each part of the deletion, and counts the deleted events in result.
 // With an idempotency key, the first and last commands get deterministic event IDs, from which a retry learns whether the
 // deletion has begun or finished.
@@ -238,7 +212,7 @@ func (remover *Remover) commitDeletion(ctx context.Context, plan *DeletePlan, re
 	if err != nil {
 		return err
 	}
-	firstPartCommitted, err := remover.hasDeletionEvent(request.firstEventID())
+	firstPartCommitted, err := remover.hasDeletionEvent(firstEventID(request.EventID))
 	if err != nil {
 		return err
 	}
@@ -247,11 +221,11 @@ func (remover *Remover) commitDeletion(ctx context.Context, plan *DeletePlan, re
 		e := &c.Append.Events[0]
 		switch {
 		case request.EventID == "":
-		case i == len(commands)-1:
+		case i == len(commands)-1 && !request.continues:
 			e.ID = request.EventID
 			e.IDChosen = true
 		case i == 0 && !firstPartCommitted:
-			e.ID = request.firstEventID()
+			e.ID = firstEventID(request.EventID)
 			e.IDChosen = true
 		}
 		if _, err := remover.Commit(ctx, c); err != nil {

@@ -27,8 +27,8 @@ type streamBatch struct {
 // isLast reports whether no stream with the prefix follows the batch.
 func (b *streamBatch) isLast() bool { return b.resumeAfterStream == "" }
 
-// planBatch plans the deletion of the first streams that have the prefix and are greater than after.
-func (remover *Remover) planBatch(ctx context.Context, prefix, after string) (batch streamBatch, err error) {
+// planBatch plans the deletion of the first streams that have the request's prefix and are greater than after.
+func (remover *Remover) planBatch(ctx context.Context, request PrefixDeleteRequest, after string) (batch streamBatch, err error) {
 	if err := remover.AwaitCurrent(ctx); err != nil {
 		return batch, err
 	}
@@ -39,7 +39,7 @@ func (remover *Remover) planBatch(ctx context.Context, prefix, after string) (ba
 
 	v := remover.Reads.View(0)
 	defer v.Close()
-	streams, err := v.Streams(prefix, after, event.MaxDeletedStreams+1) // one more than fits, to learn whether another batch follows
+	streams, err := v.Streams(request.Prefix, after, event.MaxDeletedStreams+1) // one more than fits, to learn whether another batch follows
 	if err != nil {
 		return batch, err
 	}
@@ -52,7 +52,7 @@ func (remover *Remover) planBatch(ctx context.Context, prefix, after string) (ba
 	for i := range streams {
 		targets[i].Stream = streams[i].Stream
 	}
-	if batch.DeletePlan, err = PlanDeletion(ctx, remover.Reads, targets...); err != nil {
+	if batch.DeletePlan, err = remover.planUpToFirstCommand(ctx, request.EventID, targets); err != nil {
 		return batch, err
 	}
 	batch.dependents, err = DependentsOfDeletion(ctx, remover.Reads, targets...)
@@ -65,7 +65,7 @@ func (remover *Remover) PreviewPrefixDeletion(ctx context.Context, prefix string
 	var dependents []DependentWorkflow
 	listed := map[DependentWorkflow]bool{} // a workflow may depend on streams of several batches
 	for after := ""; ; {
-		batch, err := remover.planBatch(ctx, prefix, after)
+		batch, err := remover.planBatch(ctx, PrefixDeleteRequest{Prefix: prefix}, after)
 		if err != nil {
 			return preview, err
 		}
@@ -114,7 +114,7 @@ func (remover *Remover) describeBatch(ctx context.Context, plan *DeletePlan, pre
 }
 
 // DeletePrefix deletes the streams in batches, in the order of their names, and waits until this node hides them. It can
-// be retried after any error. Once it has deleted the last batch, a retry with the same ID deletes no more streams.
+// be retried after any error. With an idempotency key, no attempt deletes events that were appended after the first batch.
 func (remover *Remover) DeletePrefix(ctx context.Context, request PrefixDeleteRequest) (api.PrefixDeletion, error) {
 	deleted := api.PrefixDeletion{Prefix: request.Prefix}
 	// Finished timers still hold copies of events for the deleted streams. They are removed after the last batch.
@@ -124,7 +124,7 @@ func (remover *Remover) DeletePrefix(ctx context.Context, request PrefixDeleteRe
 	after := ""
 	attempt := 1
 	for {
-		batch, err := remover.planBatch(ctx, request.Prefix, after)
+		batch, err := remover.planBatch(ctx, request, after)
 		if err != nil {
 			return deleted, err
 		}
@@ -158,10 +158,7 @@ func (remover *Remover) DeletePrefix(ctx context.Context, request PrefixDeleteRe
 func (remover *Remover) deleteBatch(
 	ctx context.Context, batch *streamBatch, request PrefixDeleteRequest, result *api.PrefixDeletion,
 ) error {
-	deletion := DeleteRequest{Requester: request.Requester}
-	if batch.isLast() { // only the last batch carries the ID, so that a retry is ignored only once all are deleted
-		deletion.EventID = request.EventID
-	}
+	deletion := DeleteRequest{Requester: request.Requester, EventID: request.EventID, continues: !batch.isLast()}
 	var committed api.Deletion
 	err := remover.commitDeletion(ctx, &batch.DeletePlan, &deletion, &committed)
 	// Wake the dependent workflows unless it is certain that nothing was deleted.

@@ -14,8 +14,8 @@ import (
 	"cairn/fsm"
 )
 
-// planErasure finds the committed events whose payloads an erasure would remove.
-func (remover *Remover) planErasure(ctx context.Context, request api.ErasureRequest) (ErasePlan, error) {
+// planErasure finds the committed events whose payloads an erasure would remove. id is empty for a dry run.
+func (remover *Remover) planErasure(ctx context.Context, request api.ErasureRequest, id string) (ErasePlan, error) {
 	if err := remover.AwaitCurrent(ctx); err != nil {
 		return ErasePlan{}, err
 	}
@@ -26,7 +26,11 @@ func (remover *Remover) planErasure(ctx context.Context, request api.ErasureRequ
 		return ErasePlan{}, &fsm.RefusedError{Reason: fmt.Sprintf("an erasure by stream prefix needs cluster version %d, and this cluster has version %d: "+
 			"upgrade all nodes, then run 'cairn cluster upgrade'", event.ClusterVersionTenants, version)}
 	}
-	return remover.Planner.PlanErasure(ctx, eraseTargetOf(&request))
+	target := eraseTargetOf(&request)
+	if request.Key != "" {
+		target.firstCommand = func() (uint64, error) { return remover.FirstErasurePart(id), nil }
+	}
+	return remover.Planner.PlanErasure(ctx, target)
 }
 
 func eraseTargetOf(r *api.ErasureRequest) EraseTarget {
@@ -56,7 +60,7 @@ const maxRowPositions = 100_000
 
 // PreviewErasure performs a dry run of an erasure.
 func (remover *Remover) PreviewErasure(ctx context.Context, request api.ErasureRequest) (api.ErasurePlan, error) {
-	plan, err := remover.planErasure(ctx, request)
+	plan, err := remover.planErasure(ctx, request, "")
 	if err != nil {
 		return api.ErasurePlan{}, err
 	}
@@ -122,21 +126,20 @@ func (remover *Remover) ErasureID(ctx context.Context, key string) (string, erro
 		return event.NewID(), nil
 	}
 	err := remover.AwaitCurrent(ctx)
-	for part := range remover.Reads.Erasures().PartsAfter(0) {
-		if part.ID == key {
-			return key, err
-		}
+	if remover.FirstErasurePart(key) > 0 {
+		return key, err
 	}
 	// Hash the key, because the ID is stored permanently and the key may contain personal data.
 	return uuid.NewSHA1(uuid.NameSpaceOID, []byte(key)).String(), err
 }
 
 // Erase commits an erasure and waits until this node hides the payloads. erasedAny is false if nothing was left to erase.
-// It can be retried with the same id after any error.
+// It can be retried with the same id after any error. If request has a Key, no attempt selects events that were appended after
+// the erasure's first command.
 func (remover *Remover) Erase(
 	ctx context.Context, request api.ErasureRequest, id string, endWorkflow EndWorkflowFunc,
 ) (erasure api.Erasure, erasedAny bool, err error) {
-	plan, err := remover.planErasure(ctx, request)
+	plan, err := remover.planErasure(ctx, request, id)
 	if err != nil {
 		return api.Erasure{}, false, err
 	}

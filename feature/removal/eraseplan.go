@@ -33,6 +33,10 @@ type EraseTarget struct {
 
 	AfterPosition, BeforePosition uint64 // exclusive position bounds, not applied to Positions; 0 means unbounded
 
+	// firstCommand returns the position of the erasure's first command, which further limits BeforePosition, or 0 if there is
+	// none yet. It is nil for a request without an idempotency key.
+	firstCommand func() (uint64, error)
+
 	chosenWholeStreams     []string // streams that an earlier plan chose to erase whole; another person's events may have arrived since
 	alreadyErasedPositions []uint64 // positions that earlier attempts erased
 }
@@ -212,6 +216,13 @@ func NewPlanner(m fsm.Reader, r *rows.Reader) *Planner {
 func (planner *Planner) PlanErasure(ctx context.Context, target EraseTarget) (ErasePlan, error) {
 	v := planner.machine.View(0).WithDeleted() // deleted payloads may still be on disk
 	defer v.Close()
+	if target.firstCommand != nil { // after the view has fixed the plan's position
+		first, err := target.firstCommand()
+		if err != nil {
+			return ErasePlan{}, err
+		}
+		target.BeforePosition = earliest(target.BeforePosition, first)
+	}
 	builder := erasePlanBuilder{
 		ErasePlan: ErasePlan{
 			AsOfPosition:      v.Position(),

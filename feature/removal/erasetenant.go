@@ -27,6 +27,7 @@ func (builder *erasePlanBuilder) addTenantWorkflows(ctx context.Context, v *fsm.
 		return err
 	}
 
+	before := builder.expandedTarget.BeforePosition
 	var instances []StartedWorkflow
 	builder.tenantStreams = map[string]bool{}
 	for _, g := range workflows {
@@ -43,10 +44,10 @@ func (builder *erasePlanBuilder) addTenantWorkflows(ctx context.Context, v *fsm.
 				builder.candidateWorkflows[g.Stream(tag)] = instance
 			}
 
-			if err := builder.addSelection(ctx, v, fsm.Selection{Filter: event.Filter{Stream: g.Stream(tag)}}); err != nil {
+			if err := builder.addSelection(ctx, v, fsm.Selection{Filter: event.Filter{Stream: g.Stream(tag)}, Before: before}); err != nil {
 				return err
 			}
-			return v.Each(ctx, fsm.Selection{Filter: instance.wakeupFilter()}, func(e *event.Event) (bool, error) {
+			return v.Each(ctx, fsm.Selection{Filter: instance.wakeupFilter(), Before: before}, func(e *event.Event) (bool, error) {
 				if process.WakesOther(e, tag) {
 					return true, nil
 				}
@@ -57,7 +58,7 @@ func (builder *erasePlanBuilder) addTenantWorkflows(ctx context.Context, v *fsm.
 			return err
 		}
 	}
-	return builder.addWakeTimers(ctx, v, planner, instances)
+	return builder.addWakeTimers(ctx, v, planner, instances, before)
 }
 
 // tenantWorkflows returns the defined workflows, and the deleted definitions that have run a workflow of the tenant, even

@@ -151,9 +151,11 @@ func (builder *erasePlanBuilder) addStartedWorkflows(ctx context.Context, planne
 			if workflow.startPosition > 0 { // it has started under a former definition
 				origins = append(origins, workflow.startPosition)
 			}
-			// The workflow is affected if it belongs to the erased tenant, or if one of its origins (start events) is
-			// selected.
-			belongsToTenant := builder.tenantStreams[stream] && len(origins) > 0
+			// The workflow is affected if it belongs to the erased tenant and has started in time, or if one of its origins
+			// (start events) is selected.
+			before := builder.expandedTarget.BeforePosition
+			startedInTime := len(origins) > 0 && (before == 0 || slices.Min(origins) < before)
+			belongsToTenant := builder.tenantStreams[stream] && startedInTime
 			if !belongsToTenant && !slices.ContainsFunc(origins, builder.isSelected) {
 				continue
 			}
@@ -190,7 +192,7 @@ func (builder *erasePlanBuilder) addStartedWorkflows(ctx context.Context, planne
 	if !builder.expandedTarget.IncludeWorkflows {
 		return nil
 	}
-	return builder.addWakeTimers(ctx, v, planner, slices.Concat(builder.StartedWorkflows, aliases))
+	return builder.addWakeTimers(ctx, v, planner, slices.Concat(builder.StartedWorkflows, aliases), 0 /* before */)
 }
 
 // addOperatorCommands adds the operator commands that a workflow has received since its start. They are in the stream that all
@@ -287,11 +289,14 @@ func isPending(v *fsm.View, g *group.Group, e *event.Event) (bool, error) {
 
 // addWakeTimers selects the timeout timers of workflows for erasure, which keeps them from firing. Ending a workflow is
 // not enough: that cancels its timer only if the wait's event is still readable and the request is not interrupted.
-func (builder *erasePlanBuilder) addWakeTimers(ctx context.Context, v *fsm.View, planner *Planner, workflows []StartedWorkflow) error {
+// Unless before is 0, it selects only the timers that were set before that position.
+func (builder *erasePlanBuilder) addWakeTimers(
+	ctx context.Context, v *fsm.View, planner *Planner, workflows []StartedWorkflow, before uint64,
+) error {
 	if len(workflows) == 0 {
 		return nil
 	}
-	var target EraseTarget
+	target := EraseTarget{BeforePosition: before}
 	recipients := map[[2]string]StartedWorkflow{} // by event type and tag
 	for _, workflow := range workflows {
 		target.Tags = append(target.Tags, workflow.Tag)

@@ -169,19 +169,16 @@ func (remover *Remover) countTimerCopies(ctx context.Context, selection fsm.Time
 }
 
 // deleteCopiesInTimers removes the copies in the selected timers that had ended by maxEndPosition, once a request has
-// deleted their streams. deletionID is the ID of the request's final event: a retry does not cover the timers that ended
-// after that event.
+// deleted their streams. deletionID is the ID of the request's final event: a request that has one does not cover the timers
+// that ended after its first command.
 func (remover *Remover) deleteCopiesInTimers(
 	ctx context.Context, selection fsm.TimerSelection, maxEndPosition uint64, deletionID string,
 ) error {
-	deletionPosition, err := remover.deletionPosition(deletionID)
+	firstCommand, err := remover.firstDeletionCommand(deletionID)
 	if err != nil {
 		return err
 	}
-	if deletionPosition > 0 {
-		maxEndPosition = min(maxEndPosition, deletionPosition)
-	}
-	timers, err := remover.finishedTimers(ctx, selection, maxEndPosition)
+	timers, err := remover.finishedTimers(ctx, selection, earliest(maxEndPosition, firstCommand))
 	if err != nil {
 		return err
 	}

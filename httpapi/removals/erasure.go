@@ -77,6 +77,7 @@ func (s *Service) erase(x *request.Exchange) error {
 
 	// The ID derives from the idempotency key, so a retry resumes the same erasure. ChangeError advises that retry if the
 	// outcome is unknown.
+	req.Key = key
 	id, err := s.remover.ErasureID(ctx, key)
 	if err != nil {
 		return s.ChangeError(err)
