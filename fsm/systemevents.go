@@ -60,6 +60,9 @@ var systemTypes = map[[2]string]systemType{
 	{event.StreamLog, event.TypeBackupMade}:     {caller, false, event.ClusterVersionBackupMade, tooOld{what: "recording backups needs"}, (*decider).decideBackup, nil},
 	{event.StreamLog, event.TypeWorkResumed}:    {caller, false, event.ClusterVersionGroups, tooOldForWork, (*decider).decideGroups, (*state).withGroups},
 
+	// A call that frees disk space may need this record, so it must not fail on a full disk.
+	{event.StreamCalls, event.TypeCallConcluded}: {caller, false, event.ClusterVersionCalls, tooOld{what: "recording calls needs"}, (*decider).decideConclusion, nil},
+
 	{event.StreamMembers, event.TypeMemberRemoved}: {leader, false, 0, tooOld{}, (*decider).decideRemoval, (*state).remove},
 	{event.StreamMembers, event.TypeClusterSize}:   {leader, false, event.ClusterVersionSize, tooOld{what: "setting the size of a cluster needs"}, (*decider).decideSize, (*state).setSize},
 

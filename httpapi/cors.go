@@ -13,7 +13,7 @@ import (
 
 // readable lists the response headers exposed to cross-origin pages, in addition to the CORS-safelisted ones.
 const readable = "Cairn-Position, Cairn-Log, Cairn-Node, Cairn-Leader, Cairn-Server, Cairn-Request, Cairn-Rewritten, Cairn-System-Versions, " +
-	"Cairn-Applied, Cairn-Warning, ETag, Location, Link, Retry-After, Content-Range, Allow, WWW-Authenticate"
+	"Cairn-Applied, Cairn-Repeated, Cairn-Warning, ETag, Location, Link, Retry-After, Content-Range, Allow, WWW-Authenticate"
 
 // preflightAge is the number of seconds for which a browser may cache a preflight response.
 const preflightAge = "7200"

@@ -28,7 +28,10 @@ func (remover *Remover) planErasure(ctx context.Context, request api.ErasureRequ
 	}
 	target := eraseTargetOf(&request)
 	if request.Key != "" {
-		target.firstCommand = func() (uint64, error) { return remover.FirstErasurePart(id), nil }
+		target.firstCommand = func() (uint64, error) {
+			recorded, err := remover.CallPosition(ctx)
+			return earliest(recorded, remover.FirstErasurePart(id)), err
+		}
 	}
 	return remover.Planner.PlanErasure(ctx, target)
 }

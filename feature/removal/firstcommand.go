@@ -9,7 +9,8 @@ import (
 
 // An erasure or deletion may take several commands, and a client may send it several times with one idempotency key. An attempt
 // can arrive after the client has continued with other work. A removal with a key therefore selects nothing beyond the position
-// of its first command, whichever attempt committed that.
+// of its first command, whichever attempt committed that. From event.ClusterVersionCalls on, an attempt that removes nothing
+// also commits a command, which only records the key.
 //
 // A planner looks for the first command after it has fixed the position of its plan. If it finds none, the plan precedes that
 // command. If it looked earlier, another attempt could finish between the two steps.
@@ -36,13 +37,20 @@ func (remover *Remover) FirstErasurePart(id string) uint64 {
 
 // firstDeletionCommand returns the position of the first command of the deletion whose final event has the ID eventID. It
 // returns 0 if there is none yet, or if the request has no idempotency key.
-func (remover *Remover) firstDeletionCommand(eventID string) (uint64, error) {
+func (remover *Remover) firstDeletionCommand(ctx context.Context, eventID string) (uint64, error) {
+	if eventID == "" {
+		return 0, nil
+	}
+	recorded, err := remover.CallPosition(ctx)
+	if err != nil {
+		return 0, err
+	}
 	first, err := remover.deletionPosition(firstEventID(eventID))
 	if err != nil {
 		return 0, err
 	}
 	final, err := remover.deletionPosition(eventID)
-	return earliest(first, final), err
+	return earliest(recorded, first, final), err
 }
 
 // planUpToFirstCommand is like PlanDeletion, but keeps the events after the deletion's first command. It turns the targets
@@ -53,7 +61,7 @@ func (remover *Remover) planUpToFirstCommand(ctx context.Context, eventID string
 		if err != nil {
 			return DeletePlan{}, err
 		}
-		first, err := remover.firstDeletionCommand(eventID)
+		first, err := remover.firstDeletionCommand(ctx, eventID)
 		if err != nil || first == 0 {
 			return plan, err
 		}

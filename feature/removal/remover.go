@@ -32,9 +32,12 @@ type Remover struct {
 	Planner       *Planner
 	Eraser        ProgressReporter
 	Propose       func(context.Context, *event.Append) (event.Outcome, error)
-	Attest        func(text string) (string, error) // adds this node's signature
-	Now, LogTime  func() int64                      // the cluster's clock, and the timestamp that a new event would get
-	Logger        *slog.Logger
+	// CallPosition returns the position at which the log has recorded the request's idempotency key, or 0. That is the
+	// removal's first command, or the record of an attempt that removed nothing.
+	CallPosition func(context.Context) (uint64, error)
+	Attest       func(text string) (string, error) // adds this node's signature
+	Now, LogTime func() int64                      // the cluster's clock, and the timestamp that a new event would get
+	Logger       *slog.Logger
 }
 
 const (

@@ -174,7 +174,7 @@ func (remover *Remover) countTimerCopies(ctx context.Context, selection fsm.Time
 func (remover *Remover) deleteCopiesInTimers(
 	ctx context.Context, selection fsm.TimerSelection, maxEndPosition uint64, deletionID string,
 ) error {
-	firstCommand, err := remover.firstDeletionCommand(deletionID)
+	firstCommand, err := remover.firstDeletionCommand(ctx, deletionID)
 	if err != nil {
 		return err
 	}

@@ -341,6 +341,8 @@ func (s *Service) reject(ctx context.Context, a *event.Append, err error) *reque
 
 // submit returns the cluster's outcome for a completed append, and detaches its timers again.
 func (s *Service) submit(ctx context.Context, x *request.Exchange, a *event.Append) (event.Outcome, error) {
+	key := a.Key
+	a.Key = x.StepKey(key)
 	o, err := s.Cluster.Propose(ctx, a)
 	if err == nil && (o.Code == event.IDReused || o.Code == event.ConditionFailed) {
 		var again bool
@@ -348,6 +350,7 @@ func (s *Service) submit(ctx context.Context, x *request.Exchange, a *event.Appe
 			o, err = s.Cluster.Propose(ctx, a)
 		}
 	}
+	a.Key = key
 	a.Events, _ = a.SplitTimers()
 	return o, err
 }

@@ -78,8 +78,21 @@ func (s *Service) seekGroup(x *request.Exchange, name string) error {
 	}
 
 	x.LiftDeadline()
-	if err := s.work.Move(ctx, g, target.after.N); err != nil { // not safe to retry blindly: a second seek would redeliver events processed since the first
+	if err := s.work.Move(request.AsSteps(ctx), g, target.after.N); err != nil { // not safe to retry blindly: a second seek would redeliver events processed since the first
 		return s.ChangeErrorWith(err, "check the group's cursor before you seek again")
+	}
+	return s.answerGroup(ctx, x, http.StatusOK, name)
+}
+
+// repeatGroup responds to a repeated call with the group's current status.
+func (s *Service) repeatGroup(x *request.Exchange, _ request.Earlier) error {
+	name, err := x.PathName()
+	if err != nil {
+		return err
+	}
+	ctx := x.Within(request.AppendTimeout)
+	if _, err := s.controlled(ctx, x, name); err != nil {
+		return err
 	}
 	return s.answerGroup(ctx, x, http.StatusOK, name)
 }

@@ -85,7 +85,7 @@ func (s *Service) decideParked(x *request.Exchange, name string) error {
 
 	decided := api.ParkedDecided{}
 	decide := func(positions []uint64) error {
-		n, err := s.Decide(ctx, g, positions, result)
+		n, err := s.Decide(request.AsSteps(ctx), g, positions, result)
 		if err != nil {
 			return s.ChangeError(err)
 		}
@@ -100,7 +100,13 @@ func (s *Service) decideParked(x *request.Exchange, name string) error {
 	if err != nil {
 		return err
 	}
+	x.NoteResult(uint64(decided.Events))
 	return x.AnswerApplied(http.StatusOK, &decided)
+}
+
+// repeatParked responds to a repeated call with the number of events that the earlier attempt has retried or dropped.
+func repeatParked(x *request.Exchange, earlier request.Earlier) error {
+	return x.AnswerApplied(http.StatusOK, &api.ParkedDecided{Events: int(earlier.Result)})
 }
 
 // Decide calls [work.Groups.Decide] and invalidates cached status, even if the outcome is unknown.

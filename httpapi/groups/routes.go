@@ -35,7 +35,8 @@ func (s *Service) Routes() []request.Route {
 		},
 		{
 			Method: "PUT", Path: pathGroup, Handle: request.WithName(s.defineGroup), Authorize: request.MayDefineHere, Traits: request.Writes,
-			ID: "defineGroup", Summary: "Create or update a consumer group",
+			Repeat: s.repeatGroup,
+			ID:     "defineGroup", Summary: "Create or update a consumer group",
 			Body: "GroupDefinition",
 			Responses: []request.Response{
 				{Status: 201, Form: "Group", Text: "The group was created.", Headers: "Location"},
@@ -50,7 +51,8 @@ func (s *Service) Routes() []request.Route {
 		},
 		{
 			Method: "DELETE", Path: pathGroup, Handle: request.WithName(s.deleteGroup), Authorize: MayControl, Traits: request.Writes,
-			ID: "deleteGroup", Summary: "Delete a consumer group",
+			Repeat: request.RepeatNothing,
+			ID:     "deleteGroup", Summary: "Delete a consumer group",
 			Description: "Outstanding deliveries can no longer be acknowledged.",
 			Responses:   []request.Response{{Status: 204, Text: "The group is deleted."}},
 		},
@@ -66,7 +68,8 @@ func (s *Service) Routes() []request.Route {
 		},
 		{
 			Method: "POST", Path: pathPause, Handle: request.WithName(s.setPaused), Authorize: MayControl, Traits: request.Writes,
-			ID: "pauseGroup", Summary: "Pause a consumer group",
+			Repeat: s.repeatGroup,
+			ID:     "pauseGroup", Summary: "Pause a consumer group",
 			Description: "No more events are delivered. Workers can still settle the events that they have leased.",
 			Body:        "EmptyJson",
 			BodyText:    "`{}` or an empty body.",
@@ -74,14 +77,16 @@ func (s *Service) Routes() []request.Route {
 		},
 		{
 			Method: "POST", Path: pathGroup + "/resume", Handle: request.WithName(s.setPaused), Authorize: MayControl, Traits: request.Writes,
-			ID: "resumeGroup", Summary: "Resume a paused consumer group",
+			Repeat: s.repeatGroup,
+			ID:     "resumeGroup", Summary: "Resume a paused consumer group",
 			Body:      "EmptyJson",
 			BodyText:  "`{}` or an empty body.",
 			Responses: []request.Response{{Status: 200, Form: "Group", Text: "The updated group."}},
 		},
 		{
 			Method: "POST", Path: pathGroup + "/seek", Handle: request.WithName(s.seekGroup), Authorize: MayControl, Traits: request.Writes,
-			ID: "seekGroup", Summary: "Move a consumer group to a position or time",
+			Repeat: s.repeatGroup,
+			ID:     "seekGroup", Summary: "Move a consumer group to a position or time",
 			Description: "Delivery pauses until all leases are settled or expired. If that takes more than 30s, the request fails with 503 `timeout`. " +
 				"If another client pauses, resumes or moves the group in the meantime, it fails with 409 `cluster-conflict`. In both cases the " +
 				"group is not moved. A successful seek clears the list of parked events.",
@@ -109,7 +114,8 @@ func (s *Service) Routes() []request.Route {
 		},
 		{
 			Method: "POST", Path: pathParked + "/retry", Handle: request.WithName(s.decideParked), Authorize: MayControl, Traits: request.Writes,
-			ID: "retryParked", Summary: "Redeliver parked or delayed events",
+			Repeat: repeatParked,
+			ID:     "retryParked", Summary: "Redeliver parked or delayed events",
 			Description: "A parked event is redelivered out of order if later events with its key have been processed. From cluster version 5, a " +
 				"delayed event becomes available immediately.",
 			Body:      "ParkedRequest",
@@ -117,13 +123,15 @@ func (s *Service) Routes() []request.Route {
 		},
 		{
 			Method: "POST", Path: pathParked + "/drop", Handle: request.WithName(s.decideParked), Authorize: MayControl, Traits: request.Writes,
-			ID: "dropParked", Summary: "Drop parked events without processing them",
+			Repeat: repeatParked,
+			ID:     "dropParked", Summary: "Drop parked events without processing them",
 			Body:      "ParkedRequest",
 			Responses: []request.Response{{Status: 200, Form: "ParkedDecided", Text: "The number of events affected."}},
 		},
 		{
 			Method: "POST", Path: "/v1/cluster/resume", Handle: s.resumeWork, Authorize: request.MayAdminister, Traits: request.Writes,
-			ID: "resumeWork", Summary: "Resume consumer groups and timers after a restore or recovery",
+			Repeat: request.RepeatNothing,
+			ID:     "resumeWork", Summary: "Resume consumer groups and timers after a restore or recovery",
 			Description: "They are suspended until this call, so that a cluster restored to test a backup causes no side effects such as messages to customers.",
 			Body:        "EmptyJson",
 			BodyText:    "`{}` or an empty body.",

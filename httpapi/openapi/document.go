@@ -103,6 +103,9 @@ func (d *describer) method(r *request.Route) (o Object) {
 	o.Add("summary", r.Summary)
 	o.Add("description", r.Description)
 	params := slices.Clone(r.Params)
+	if r.Repeat != nil {
+		params = append(params, request.ParamCallKey, request.ParamFirstAttempt)
+	}
 	if !r.NoLog {
 		params = append(params, paramCairnLog)
 	}

@@ -50,6 +50,8 @@ var pathParams = map[string]request.Param{
 // sharedParams maps each shared parameter to its component name in the OpenAPI document.
 var sharedParams = map[request.Param]string{
 	paramStream:                 "stream",
+	request.ParamCallKey:        "call_key",
+	request.ParamFirstAttempt:   "first_attempt",
 	request.ParamConsistency:    "consistency",
 	request.ParamMinPosition:    "min_position",
 	request.ParamTimeout:        "timeout",

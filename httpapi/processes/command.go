@@ -19,7 +19,7 @@ func (s *Service) command(action string) func(*request.Exchange) error {
 		if err := readForm(x, request.MaxBody, &c); err != nil {
 			return err
 		}
-		ctx := x.Within(request.AppendTimeout)
+		ctx := request.AsSteps(x.Within(request.AppendTimeout))
 		if err := s.AwaitCurrent(ctx); err != nil {
 			return err
 		}

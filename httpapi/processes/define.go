@@ -43,7 +43,7 @@ func (s *Service) Define(ctx context.Context, x *request.Exchange, name string, 
 	}
 
 	for { // retry if another application version changed the group concurrently
-		err := s.defineGroup(ctx, x, name, d)
+		err := s.defineGroup(request.AsSteps(ctx), x, name, d)
 		if err == nil {
 			break
 		}

@@ -145,5 +145,8 @@ func (l *nodeLog) Release(ctx context.Context, positions []uint64, drop bool) er
 		result = event.ResultDrop
 	}
 	_, err := l.groups.Decide(ctx, l.Group, positions, result)
+	if request.IsRepeat(err) { // an earlier attempt has released the events that the command was meant for
+		return nil
+	}
 	return err
 }

@@ -52,7 +52,8 @@ func (s *Service) Routes() []request.Route {
 		},
 		{
 			Method: "PUT", Path: "/v1/processes/{name}", Handle: request.WithName(s.define), Authorize: groups.MayWork, Traits: request.Writes,
-			ID: "defineProcesses", Summary: "Define a workflow, or add event types to it",
+			Repeat: request.RepeatNothing,
+			ID:     "defineProcesses", Summary: "Define a workflow, or add event types to it",
 			Description: "Creates the workflow's consumer group and the projection that lists its instances. The `admin` permission, or `define` for " +
 				"the name, is required only if the group must change. The group's other settings are preserved.",
 			Body:      "ProcessDefinition",
@@ -64,7 +65,8 @@ func (s *Service) Routes() []request.Route {
 func (s *Service) commandRoute(to string, may func(*request.Exchange) error, summary, more string) request.Route {
 	return request.Route{
 		Method: "POST", Path: "/v1/processes/{name}/" + to, Handle: s.command(to), Authorize: may, Traits: request.Writes,
-		ID: to + "Process", Summary: summary,
+		Repeat: request.RepeatOwn,
+		ID:     to + "Process", Summary: summary,
 		Description: more + " If the workflow's state does not allow the command, the response is 409 `condition-failed` and nothing changes.",
 		Body:        "ProcessCommand",
 		Responses:   []request.Response{{Status: 200, Form: "ProcessAnswer", Text: "A description of the command's effect."}},

@@ -110,7 +110,8 @@ func (s *Service) Routes() []request.Route {
 		},
 		{
 			Method: "PUT", Path: pathProjection, Handle: request.WithName(s.defineProjection), Authorize: request.MayDefineHere, Traits: request.Writes | request.TakesParams,
-			ID: "defineProjection", Summary: "Define a projection, or replace its definition",
+			Repeat: s.repeatDefinition,
+			ID:     "defineProjection", Summary: "Define a projection, or replace its definition",
 			Params: []request.Param{
 				{Name: "force", Form: "Flag", Text: "If `true`, accept a definition that would otherwise get 422 because it fails for every tested event, or because it has " +
 					"guards and an event's row key cannot be computed. In the latter case it does not go live. Also accept a redefinition with guards " +
@@ -139,7 +140,8 @@ func (s *Service) Routes() []request.Route {
 		},
 		{
 			Method: "DELETE", Path: pathProjection, Handle: request.WithName(s.deleteProjection), Authorize: request.MayDefineHere, Traits: request.Writes,
-			ID: "deleteProjection", Summary: "Delete a projection, with its rows and guards",
+			Repeat: request.RepeatNothing,
+			ID:     "deleteProjection", Summary: "Delete a projection, with its rows and guards",
 			Responses: []request.Response{{Status: 204, Text: "The projection is deleted."}},
 		},
 		{
@@ -150,7 +152,8 @@ func (s *Service) Routes() []request.Route {
 		},
 		{
 			Method: "PUT", Path: "/v1/types/{type}/schemas/{number}", Handle: s.registerSchema, Authorize: mayRegister, Traits: request.Writes | request.TakesParams,
-			ID: "registerSchema", Summary: "Register the next schema version of an event type",
+			Repeat: s.repeatSchema,
+			ID:     "registerSchema", Summary: "Register the next schema version of an event type",
 			Params: []request.Param{
 				{Name: "stop_rows", Form: "Flag", Text: "If `true`, register the schema even if rows of projections with guards, or of other teams' projections without guards, fail on the upcast events, " +
 					"if guards would decide differently, or if events would miss the upcast. Otherwise that is rejected with 422."},

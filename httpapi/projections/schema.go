@@ -253,6 +253,12 @@ func (s *Service) registerSchema(x *request.Exchange) error {
 	if result.created {
 		warn(x, keptValueWarnings(x, s.Reads.Catalog(), typ))
 	}
+	x.NoteResult(result.release)
+	return s.answerRegistered(x, typ, number, result)
+}
+
+// answerRegistered responds with the outcome of a registration.
+func (s *Service) answerRegistered(x *request.Exchange, typ string, number uint32, result registered) error {
 	status := http.StatusOK
 	switch {
 	case result.pending:

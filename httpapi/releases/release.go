@@ -26,6 +26,17 @@ func (s *Service) stage(x *request.Exchange) error {
 	if err != nil {
 		return err
 	}
+	x.NoteResult(id)
+	return s.answerStaged(x, id)
+}
+
+// repeatStage responds to a repeated call with the current status of its release.
+func (s *Service) repeatStage(x *request.Exchange, earlier request.Earlier) error {
+	return s.answerStaged(x, earlier.Result)
+}
+
+// answerStaged responds with the status of a release. id is 0 if the cluster already had all of its definitions.
+func (s *Service) answerStaged(x *request.Exchange, id uint64) error {
 	x.SetPosition(s.Applied())
 	if id == 0 {
 		return x.AnswerJSON(http.StatusOK, &api.ReleaseStatus{State: api.StateLive})

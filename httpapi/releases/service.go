@@ -58,7 +58,8 @@ func (s *Service) Routes() []request.Route {
 		Responses:   []request.Response{{Status: 200, Form: "ReleaseComparison", Text: "The differences. Nothing is stored."}},
 	}, {
 		Method: "POST", Path: "/v1/releases", Handle: s.stage, Authorize: mayRelease, Traits: request.Writes,
-		ID: "stageRelease", Summary: "Release schemas and projections together",
+		Repeat: s.repeatStage,
+		ID:     "stageRelease", Summary: "Release schemas and projections together",
 		Description: "Checks the definitions as the dry run does, and builds them beside the active ones. They take effect at one position, " +
 			"unless the build finds a fault and nodes abandon the release. One release is built at a time; another gets 409 `release-pending`. " +
 			"The request is idempotent.",
@@ -74,7 +75,8 @@ func (s *Service) Routes() []request.Route {
 		Responses: []request.Response{{Status: 200, Form: "ReleaseStatus", Text: "The status."}},
 	}, {
 		Method: "DELETE", Path: "/v1/releases/{release}", Handle: s.abandon, Authorize: mayRelease, Traits: request.Writes,
-		ID: "abandonRelease", Summary: "Abandon a release that is still being built",
+		Repeat: request.RepeatNothing,
+		ID:     "abandonRelease", Summary: "Abandon a release that is still being built",
 		Responses: []request.Response{{Status: 204, Text: "The release is abandoned, and has changed nothing."}},
 	}}
 }

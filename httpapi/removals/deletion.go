@@ -1,6 +1,7 @@
 package removals
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -55,11 +56,29 @@ func (s *Service) deleteStream(x *request.Exchange, name string) error {
 		}
 		return x.AnswerApplied(http.StatusOK, &plan)
 	}
-	result, err := s.remover.Delete(ctx, &deletion)
-	if err != nil {
-		return s.ChangeError(deletionError(err)) // advises a retry if the deletion may have committed
+	identity := deletion.EventID
+	if key != "" { // after a version conflict, the client may send the same key with another version
+		identity += fmt.Sprint(deletion.ExpectedVersions)
 	}
-	return x.AnswerApplied(http.StatusOK, &result)
+	return s.resumeDeletion(ctx, x, identity, func(ctx context.Context) (any, error) {
+		planned := deletion // Delete may narrow the request
+		result, err := s.remover.Delete(ctx, &planned)
+		return &result, deletionError(err)
+	})
+}
+
+// resumeDeletion performs a deletion, or what an earlier attempt has left of it, and responds with its result.
+func (s *Service) resumeDeletion(ctx context.Context, x *request.Exchange, identity string, remove func(context.Context) (any, error)) error {
+	return x.Resume(ctx, identity, func(ctx context.Context, earlier request.Earlier) error {
+		if err := earlier.Rejection(); err != nil {
+			return err
+		}
+		result, err := remove(ctx)
+		if err != nil {
+			return s.ChangeError(err) // advises a retry if the deletion may have committed
+		}
+		return x.AnswerApplied(http.StatusOK, result)
+	})
 }
 
 // deletionError converts a version conflict to the problem for a failed If-Match, and returns other errors unchanged.
@@ -112,11 +131,10 @@ func (s *Service) deleteStreams(x *request.Exchange) error {
 		}
 		return x.AnswerApplied(http.StatusOK, &plan)
 	}
-	result, err := s.remover.DeletePrefix(ctx, deletion)
-	if err != nil {
-		return s.ChangeError(err) // advises a retry if the deletion may have committed
-	}
-	return x.AnswerApplied(http.StatusOK, &result)
+	return s.resumeDeletion(ctx, x, deletion.EventID, func(ctx context.Context) (any, error) {
+		result, err := s.remover.DeletePrefix(ctx, deletion)
+		return &result, err
+	})
 }
 
 func authorizePrefixDeletion(x *request.Exchange) error {

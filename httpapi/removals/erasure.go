@@ -82,6 +82,22 @@ func (s *Service) erase(x *request.Exchange) error {
 	if err != nil {
 		return s.ChangeError(err)
 	}
+	identity := ""
+	if key != "" && s.remover.FirstErasurePart(id) == 0 { // otherwise the log has recorded the key already
+		selection := req
+		selection.Row = "" // even a hash of the row's key would let anyone test guesses
+		encoded, err := request.Encode(&selection)
+		if err != nil {
+			return err
+		}
+		identity = "erasure " + id + string(encoded)
+	}
+	// A rejection is not final for the key, because the client may remove its cause and repeat the request.
+	return x.Resume(ctx, identity, func(ctx context.Context, _ request.Earlier) error { return s.performErasure(ctx, x, req, id) })
+}
+
+// performErasure performs the erasure with this ID, or what an earlier attempt has left of it, and responds.
+func (s *Service) performErasure(ctx context.Context, x *request.Exchange, req api.ErasureRequest, id string) error {
 	erasure, erasedAny, err := s.remover.Erase(ctx, req, id, s.workflowEnder(x, id))
 	if err != nil {
 		return s.ChangeError(erasureError(err))

@@ -2,6 +2,7 @@ package removals
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -65,6 +66,24 @@ func (s *Service) setExpiry(x *request.Exchange) error {
 		rule, _ = s.Reads.Expiry().Rule(category) // zero if another request has already removed the rule
 		rule.Category, rule.After = category, cmp.Or(rule.After, after)
 	}
+	return s.answerRule(ctx, x, rule)
+}
+
+// repeatExpiry responds to a repeated call with the category's current rule.
+func (s *Service) repeatExpiry(x *request.Exchange, _ request.Earlier) error {
+	category, err := pathCategory(x)
+	if err != nil {
+		return err
+	}
+	rule, ok := s.Reads.Expiry().Rule(category)
+	if !ok {
+		return request.Problemf(api.CodeNotFound, "category %q has no expiry rule", category)
+	}
+	return s.answerRule(x.Within(request.ClusterTimeout), x, rule)
+}
+
+// answerRule responds with a rule and the number of streams that it expires.
+func (s *Service) answerRule(ctx context.Context, x *request.Exchange, rule removed.ExpiryRule) error {
 	x.SetPosition(s.Applied())
 	answer, err := s.remover.ExpiryRule(ctx, rule, removal.CountingTime)
 	if err != nil {

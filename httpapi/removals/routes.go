@@ -16,7 +16,7 @@ func (s *Service) Routes() []request.Route {
 				{Name: "by", Form: "string max=1024", Text: "Identifies the requester. It is stored permanently in the `$deletions` stream."},
 				{Name: "dry_run", Form: "Flag", Text: "If `true`, report the effect without deleting anything."},
 				{Name: "If-Match", Form: "string", Text: "The expected stream version, such as `\"7\"`, typically from a dry run. A mismatch returns 412."},
-				{Name: "Idempotency-Key", Form: "string min=1 max=240", Text: "Makes retries safe: if a request with this key already performed the deletion, events appended since then are kept."},
+				{Name: "Idempotency-Key", Form: "string min=1 max=240", Text: "Makes retries safe: no request with this key deletes events that were appended after the first one took effect or was answered."},
 			},
 			Responses: []request.Response{{Status: 200, Form: "DeletionPlan|Deletion", Text: "The completed deletion, or the result of a dry run."}},
 		},
@@ -29,7 +29,7 @@ func (s *Service) Routes() []request.Route {
 				{Name: "prefix", Form: "string min=1 required", Text: "The beginning of the stream names, such as `acme.` for a tenant."},
 				{Name: "by", Form: "string max=1024", Text: "Identifies the requester. It is stored permanently in the `$deletions` stream."},
 				{Name: "dry_run", Form: "Flag", Text: "If `true`, report the effect without deleting anything."},
-				{Name: "Idempotency-Key", Form: "string min=1 max=240", Text: "Makes retries safe: if a request with this key already completed the deletion, events appended since then are kept."},
+				{Name: "Idempotency-Key", Form: "string min=1 max=240", Text: "Makes retries safe: no request with this key deletes events that were appended after the first one took effect or was answered."},
 			},
 			Responses: []request.Response{{Status: 200, Form: "PrefixDeletion", Text: "The completed deletion, or the result of a dry run."}},
 		},
@@ -40,7 +40,8 @@ func (s *Service) Routes() []request.Route {
 				"IDs, tags and proofs remain. Requires cluster version 3.",
 			Params: []request.Param{
 				{Name: "dry_run", Form: "Flag", Text: "If `true`, report the affected events without erasing anything."},
-				{Name: "Idempotency-Key", Form: "string min=1 max=240", Text: "A retry with the same key resumes the erasure under the same ID. Needed to retry an erasure by row, because the first attempt removes the row. " +
+				{Name: "Idempotency-Key", Form: "string min=1 max=240", Text: "A retry with the same key resumes the erasure under the same ID, and keeps the events that were appended since it began. " +
+					"Needed to retry an erasure by row, because the first attempt removes the row. " +
 					"Reusing a key for another selection returns 409 `id-reused`."},
 			},
 			Body: "ErasureRequest",
@@ -66,7 +67,8 @@ func (s *Service) Routes() []request.Route {
 		},
 		{
 			Method: "PUT", Path: pathExpiry, Handle: s.setExpiry, Authorize: request.MayAdminister, Traits: request.Writes | request.TakesParams,
-			ID: "setExpiry", Summary: "Set the expiry (retention) rule of a category",
+			Repeat: s.repeatExpiry,
+			ID:     "setExpiry", Summary: "Set the expiry (retention) rule of a category",
 			Description: "Each stream in the category is permanently deleted, as by `DELETE /v1/streams/{stream}`, once the given time has passed " +
 				"since its last event. Deletion waits for consumer groups that have not finished with the stream's events, and for scheduled " +
 				"appends to it. From cluster version 11, a pattern such as `*.session-*` in place of the category covers the category " +
@@ -77,7 +79,8 @@ func (s *Service) Routes() []request.Route {
 		},
 		{
 			Method: "DELETE", Path: pathExpiry, Handle: s.endExpiry, Authorize: request.MayAdminister, Traits: request.Writes,
-			ID: "endExpiry", Summary: "Remove an expiry rule",
+			Repeat: request.RepeatNothing,
+			ID:     "endExpiry", Summary: "Remove an expiry rule",
 			Description: "Streams that have already expired are not restored.",
 			Responses:   []request.Response{{Status: 204, Text: "Streams in the category no longer expire."}},
 		},

@@ -29,6 +29,6 @@ type Service struct {
 func New(n *request.Node, signer request.Signer, eraser removal.ProgressReporter, processes Processes) *Service {
 	return &Service{Node: n, processes: processes, remover: &removal.Remover{
 		Requests: n, Reads: n.Reads, Planner: removal.NewPlanner(n.Reads, n.Rows), Eraser: eraser,
-		Propose: n.Cluster.Propose, Attest: signer.Attest, Now: n.Now, LogTime: n.LogTime, Logger: n.Logger,
+		Propose: n.Cluster.Propose, CallPosition: n.CallPosition, Attest: signer.Attest, Now: n.Now, LogTime: n.LogTime, Logger: n.Logger,
 	}}
 }

@@ -52,6 +52,7 @@ func (b *Body) ReadAll(limit int) (*Buffer, error) {
 		return nil, err
 	}
 	_ = b.x.Controller.SetReadDeadline(time.Time{})
+	b.x.attempt.noteBody(buf.B)
 	if strings.Contains(b.x.Request.Header.Get("Content-Type"), "json") {
 		if err := checkEncoding(buf.B); err != nil {
 			buf.Release()

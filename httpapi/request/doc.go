@@ -31,7 +31,7 @@
 //	route.go, routeparams.go, router.go          route definitions and routing
 //	exchange*.go, forwarded.go, eventsource.go   the life cycle of a request
 //	params.go, body.go, etag.go, limit.go        request parsing and limits
-//	idempotencykey.go                            idempotency keys
+//	idempotencykey.go, call.go                   idempotency keys, and calls that take effect at most once
 //	position.go, readconsistency.go              positions from other logs, and read consistency
 //	current.go                                   read barriers
 //	access*.go, rules.go, ownership.go           authentication, authorization and revocation

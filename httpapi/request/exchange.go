@@ -1,6 +1,7 @@
 package request
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -69,6 +70,7 @@ type Exchange struct {
 	stalled     *Alarm          // replaces write deadlines from the first SendLines on
 	held        int64           // bytes passed to Hold
 	cancels     []func()        // cleanup functions that End calls
+	attempt     *attempt        // nil unless the request is an administrative call with an idempotency key
 
 	Access Access
 	Body   Body
@@ -153,6 +155,9 @@ func (x *Exchange) Answer(status int, body []byte) error { return x.AnswerAs(Med
 
 // AnswerNothing responds with 204 No Content.
 func (x *Exchange) AnswerNothing() error {
+	if x.attempt.holds(http.StatusNoContent, x.AnswerNothing) {
+		return nil
+	}
 	x.WriteHeader(http.StatusNoContent)
 	return nil
 }
@@ -163,6 +168,12 @@ type LimitedWriter interface{ MaxBody() int }
 
 // AnswerAs sends a complete response with the given media type.
 func (x *Exchange) AnswerAs(media []string, status int, body []byte) error {
+	if x.attempt != nil {
+		kept := bytes.Clone(body) // the handler may release body when it returns
+		if x.attempt.holds(status, func() error { return x.AnswerAs(media, status, kept) }) {
+			return nil
+		}
+	}
 	if w, ok := x.Writer.(LimitedWriter); ok && len(body) > w.MaxBody() {
 		x.WriteHeader(http.StatusSeeOther)
 		return nil

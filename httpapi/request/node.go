@@ -265,8 +265,16 @@ func (n *Node) AnswerChange(ctx context.Context, x *Exchange, stream, typ string
 	return x.AnswerNothing()
 }
 
-// Commit proposes the system command c on behalf of the caller in ctx, and waits until this node has applied it.
+// Commit proposes the system command c on behalf of the caller in ctx, and waits until this node has applied it. If the
+// request has an idempotency key, it commits nothing once another attempt has concluded the call: see call.go.
 func (n *Node) Commit(ctx context.Context, c event.Command) (event.Outcome, error) {
+	if a := n.attemptOf(ctx); a != nil {
+		return a.commit(ctx, c)
+	}
+	return n.commit(ctx, c)
+}
+
+func (n *Node) commit(ctx context.Context, c event.Command) (event.Outcome, error) {
 	defer timesOf(ctx).note(deciding, time.Now())
 	c.Append.ByNumber = access.Of(ctx).Number
 	o, err := n.Cluster.ProposeSystem(ctx, c)
@@ -281,11 +289,16 @@ func (n *Node) Commit(ctx context.Context, c event.Command) (event.Outcome, erro
 	if err != nil {
 		return o, err
 	}
-	if err := n.Reads.WaitPosition(ctx, o.Last); err != nil {
-		// The command has committed, so the error must not claim that nothing was written.
-		return o, &cluster.UnknownError{Cause: fmt.Errorf("wait for position %d: %w", o.Last, err)}
+	return o, n.awaitApplied(ctx, o.Last)
+}
+
+// awaitApplied waits until this node has applied the position at which a command has committed.
+func (n *Node) awaitApplied(ctx context.Context, position uint64) error {
+	if err := n.Reads.WaitPosition(ctx, position); err != nil {
+		// The error must not claim that nothing was written.
+		return &cluster.UnknownError{Cause: fmt.Errorf("wait for position %d: %w", position, err)}
 	}
-	return o, nil
+	return nil
 }
 
 // ChangeError converts the error of an idempotent administrative change for the client. Unless err guarantees that

@@ -13,6 +13,9 @@ type Route struct {
 	Handle       func(*Exchange) error
 	Authorize    func(*Exchange) error // permission check; nil if the route requires no permission
 	Traits       traits
+	// Repeat responds to a request whose idempotency key an earlier, successful attempt has recorded. It must change nothing, and
+	// returns a not-found problem if the result no longer exists. If it is set, a call takes effect at most once: see call.go.
+	Repeat func(*Exchange, Earlier) error
 
 	ID, Summary, Description string
 	Params                   []Param // requests with undeclared query parameters are rejected

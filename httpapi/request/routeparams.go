@@ -26,6 +26,10 @@ var (
 	ParamIdempotencyKey = Param{"Idempotency-Key", "string min=1 max=240", "Makes retries safe. Quotes are optional: `\"k\"` or `k`. Events without an ID get `<key>/0`, `<key>/1`, … according to their " +
 		"index in the append. If all events have IDs, the key distinguishes a retry from another client's append of the same events, " +
 		"which is rejected if its conditions fail. Not allowed with a multi-line (NDJSON) body."}
+	ParamCallKey = Param{"Idempotency-Key", "string", "Makes retries safe: requests with the same key, URL and body take effect at most once, however late one arrives. " +
+		"A repeat gets the outcome of the first, and the header `Cairn-Repeated`. Ignored before cluster version 13."}
+	ParamFirstAttempt = Param{HeaderFirstAttempt, "string enum=true", "Declares that no other request with this `Idempotency-Key` can have reached a node. If the request changes nothing, " +
+		"it then appends nothing to the log. Omit it from retries."}
 	ParamAcceptOne   = Param{"accept", "string enum=application/json|application/cloudevents+json", "The response format. Use `application/cloudevents+json` for a CloudEvent. Overrides the Accept header."}
 	ParamSpecversion = Param{"ce-specversion", "string enum=1.0", "Set to `1.0` to send a CloudEvent in binary mode. The other attributes go in percent-encoded `ce-<name>` headers, " +
 		"Content-Type is the `datacontenttype`, and the body is the data, of any media type."}

@@ -183,5 +183,8 @@ func (x *Exchange) callHandler(route *Route) error {
 			return err
 		}
 	}
+	if route.Repeat != nil {
+		return x.serveCall(route)
+	}
 	return route.Handle(x)
 }

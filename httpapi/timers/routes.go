@@ -27,7 +27,8 @@ func (s *Service) Routes() []request.Route {
 		},
 		{
 			Method: "DELETE", Path: "/v1/timers/{id}", Handle: s.cancelTimer, Authorize: request.MayAppendSomewhere, Traits: request.Writes | request.TakesParams,
-			ID: "cancelTimer", Summary: "Cancel a scheduled append", Params: byQuery,
+			Repeat: request.RepeatOwn,
+			ID:     "cancelTimer", Summary: "Cancel a scheduled append", Params: byQuery,
 			Description: "Returns `already-settled` if the timer has already fired or failed. If a workflow is still waiting for the timer, the " +
 				"timer's event is appended immediately, so that the wait times out.",
 			Responses: []request.Response{{Status: 200, Form: "Timer", Text: "The cancelled timer."}},

@@ -39,3 +39,12 @@ func (s *Service) limitToken(x *request.Exchange) error {
 	}
 	return x.AnswerApplied(http.StatusOK, new(s.tokenOf(c)))
 }
+
+// repeatLimit responds to a repeated call with the token as it is now.
+func (s *Service) repeatLimit(x *request.Exchange, _ request.Earlier) error {
+	c, err := s.named(x.Within(request.AppendTimeout), x)
+	if err != nil {
+		return err
+	}
+	return x.AnswerApplied(http.StatusOK, new(s.tokenOf(c)))
+}

@@ -14,7 +14,8 @@ func (s *Service) Routes() []request.Route {
 		},
 		{
 			Method: "POST", Path: "/v1/tokens", Handle: s.createToken, Authorize: request.MayAdminister, Traits: request.Writes | request.AlwaysToken,
-			ID: "createToken", Summary: "Create a token",
+			Repeat: repeatCreation,
+			ID:     "createToken", Summary: "Create a token",
 			Description: "Requires the `admin` permission, even while authentication is off. Create the first token with the cluster secret: `cairn " +
 				"token create --secret-file FILE`.",
 			Body:      "NewToken",
@@ -22,7 +23,8 @@ func (s *Service) Routes() []request.Route {
 		},
 		{
 			Method: "DELETE", Path: "/v1/tokens/{name}", Handle: s.revokeToken, Authorize: request.MayAdminister, Traits: request.TakesParams | request.Writes | request.AlwaysToken,
-			ID: "revokeToken", Summary: "Revoke a token",
+			Repeat: s.repeatRevocation,
+			ID:     "revokeToken", Summary: "Revoke a token",
 			Description: "Subscriptions and streaming appends that use the token are closed. A revoked user cannot sign in again until an admin readmits them.",
 			Params:      []request.Param{{Name: "made", Form: "bool default=false", Text: "List the tokens that this token created. They remain valid."}},
 			Responses: []request.Response{
@@ -32,12 +34,14 @@ func (s *Service) Routes() []request.Route {
 		},
 		{
 			Method: "POST", Path: "/v1/tokens/{name}/admit", Handle: s.admitUser, Authorize: request.MayAdminister, Traits: request.Writes | request.AlwaysToken,
-			ID: "admitUser", Summary: "Let a revoked user sign in again",
+			Repeat: request.RepeatNothing,
+			ID:     "admitUser", Summary: "Let a revoked user sign in again",
 			Responses: []request.Response{{Status: 204, Text: "The user regains the permissions of their roles."}},
 		},
 		{
 			Method: "POST", Path: "/v1/tokens/{name}/limit", Handle: s.limitToken, Authorize: request.MayAdminister, Traits: request.Writes | request.AlwaysToken,
-			ID: "limitToken", Summary: "Rate-limit, pause or resume a token",
+			Repeat: s.repeatLimit,
+			ID:     "limitToken", Summary: "Rate-limit, pause or resume a token",
 			Description: "Requires cluster version 7. Callers that use the cluster secret are never limited.",
 			Body:        "LimitChange",
 			Responses:   []request.Response{{Status: 200, Form: "Token", Text: "The token with its updated limit."}},
@@ -50,7 +54,8 @@ func (s *Service) Routes() []request.Route {
 		},
 		{
 			Method: "POST", Path: "/v1/providers", Handle: s.setProvider, Authorize: request.MayAdminister, Traits: request.Writes | request.AlwaysToken,
-			ID: "setProvider", Summary: "Add or replace an OpenID Connect provider",
+			Repeat: request.RepeatNothing,
+			ID:     "setProvider", Summary: "Add or replace an OpenID Connect provider",
 			Description: "The node first fetches the provider's keys. Clients can then send the provider's JWTs as bearer tokens, and get the " +
 				"permissions of the roles whose claims they match. Requires cluster version 7.",
 			Body:      "Provider",
@@ -58,7 +63,8 @@ func (s *Service) Routes() []request.Route {
 		},
 		{
 			Method: "DELETE", Path: "/v1/providers/{name}", Handle: s.removeProvider, Authorize: request.MayAdminister, Traits: request.Writes | request.AlwaysToken,
-			ID: "removeProvider", Summary: "Remove an OpenID Connect provider",
+			Repeat: request.RepeatNothing,
+			ID:     "removeProvider", Summary: "Remove an OpenID Connect provider",
 			Description: "Its roles must be revoked first.",
 			Responses:   []request.Response{{Status: 204, Text: "The provider is removed."}},
 		},

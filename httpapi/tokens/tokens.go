@@ -55,6 +55,12 @@ func (s *Service) createToken(x *request.Exchange) error {
 	return x.AnswerJSON(http.StatusCreated, &t)
 }
 
+// repeatCreation rejects a repeated call, because the log has only the hash of the token's secret.
+func repeatCreation(_ *request.Exchange, earlier request.Earlier) error {
+	return request.Problemf(api.CodeIDReused, "an earlier request with this Idempotency-Key has created token number %d, whose secret cannot be "+
+		"shown again: revoke it, and create another with a new key", earlier.Result)
+}
+
 // checkVersion rejects permissions and limits that the cluster version does not support, because older nodes may still
 // be running.
 func (s *Service) checkVersion(t *api.Token) error {
@@ -235,13 +241,27 @@ func (s *Service) revokeToken(x *request.Exchange) error {
 	if _, err := s.Change(ctx, event.StreamAccess, event.TypeTokenRevoked, event.TokenRevoked{Number: c.Number}); err != nil {
 		return s.ChangeError(err)
 	}
+	return s.answerRevoked(x, c.Name, listMade)
+}
+
+// repeatRevocation responds to a repeated call.
+func (s *Service) repeatRevocation(x *request.Exchange, _ request.Earlier) error {
+	name, err := x.PathText("name")
+	if err != nil {
+		return err
+	}
+	return s.answerRevoked(x, name, x.Params().Flag("made"))
+}
+
+// answerRevoked responds to the revocation of a token, optionally with the valid tokens that it has made.
+func (s *Service) answerRevoked(x *request.Exchange, name string, listMade bool) error {
 	x.SetPosition(s.Applied())
 	if !listMade {
 		return x.AnswerNothing()
 	}
 
 	response := api.Revoked{Made: []api.Token{}}
-	for _, made := range s.Reads.Access().MadeBy(c.Name, s.ClusterTime()) {
+	for _, made := range s.Reads.Access().MadeBy(name, s.ClusterTime()) {
 		response.Made = append(response.Made, s.tokenOf(made))
 	}
 	return x.AnswerJSON(http.StatusOK, &response)

@@ -1,7 +1,5 @@
 package idempotency
 
-import "strings"
-
 // Event IDs are unique only within a stream, so they cannot deduplicate a job whose second run writes to other streams. An
 // answer key can: the log accepts only one append with it. The node that receives the request hashes the key with its scope,
 // and adds the digest to event.Append.Key. The log stores that in the header of the first event, which survives erasure and
@@ -20,10 +18,4 @@ func WithAnswer(appendKey string, digest [AnswerBytes]byte) string {
 }
 
 // SplitAnswer reverses WithAnswer. digest is empty if the append has no answer key.
-func SplitAnswer(stored string) (appendKey, digest string) {
-	rest, isMarked := strings.CutPrefix(stored, answerMark)
-	if !isMarked || len(rest) < AnswerBytes {
-		return stored, ""
-	}
-	return rest[AnswerBytes:], rest[:AnswerBytes]
-}
+func SplitAnswer(stored string) (appendKey, digest string) { return splitMarked(stored, answerMark) }

@@ -1,0 +1,150 @@
+package httpapi_test
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"cairn/client/api"
+	"cairn/event"
+	"cairn/httpapi/apitest"
+	"cairn/httpapi/request"
+)
+
+// expectNoEvent requires that a request gets a status and appends nothing.
+func (w *lateWorld) expectNoEvent(status int, text string, headers ...string) {
+	w.t.Helper()
+	if types := w.appended(func() { w.send(text, headers...).Check(w.t, status) }); len(types) > 0 {
+		w.t.Errorf("%s with %v appended %v, want nothing", text, headers, types)
+	}
+}
+
+func TestCallKey_SparesTheLog(t *testing.T) {
+	for _, text := range []string{lateProjection, lateGroup, lateWorkflow, lateExpiry, lateRelease, `PUT /v1/types/Paid/schemas/1 {"schema":{}}`} {
+		inLateWorld(t, strings.Fields(text)[1], func(w *lateWorld) {
+			w.run(text)
+			status := w.send(text).Status
+			w.expectNoEvent(status, text)
+			w.expectNoEvent(status, text, callKey, firstAttempt)
+		})
+	}
+	inLateWorld(t, "dry runs", func(w *lateWorld) {
+		w.run(latePlaced)
+		for _, text := range []string{
+			`PUT /v1/expiry/order?dry_run=true {"after":"30d"}`, `PUT /v1/types/Paid/schemas/1?dry_run=true {"schema":{}}`,
+			`DELETE /v1/streams/order-1?dry_run=true`, `POST /v1/erasures?dry_run=true {"tag":"order:1"}`,
+		} {
+			w.expectNoEvent(http.StatusOK, text, callKey)
+		}
+	})
+}
+
+func TestCallKey_IsScopedToTheRequest(t *testing.T) {
+	inLateWorld(t, "another body, path or query", func(w *lateWorld) {
+		for _, text := range []string{lateProjection, lateGuarded, `PUT /v1/projections/other {}`, strings.Replace(lateProjection, "orders", "orders?force=true", 1)} {
+			a := w.send(text, callKey)
+			a.Check(w.t, http.StatusAccepted)
+			a.CheckHeader(w.t, request.HeaderRepeated, "")
+		}
+	})
+	inLateWorld(t, "a corrected erasure", func(w *lateWorld) {
+		w.send(`POST /v1/erasures {"tag":"ordre:1","reason":"r"}`, callKey).Check(w.t, http.StatusNotFound)
+		w.run(latePlaced)
+		w.send(`POST /v1/erasures {"tag":"order:1","reason":"r"}`, callKey).Check(w.t, http.StatusAccepted, `"events":1`)
+	})
+}
+
+func TestCallKey_RepeatNamesItsOriginal(t *testing.T) {
+	inLateWorld(t, "projection", func(w *lateWorld) {
+		generation := fmt.Sprint(w.Store.Last() + 1)
+		w.send(lateProjection, callKey).Check(w.t, http.StatusAccepted, `"generation":`+generation)
+		w.run(lateGuarded)
+		repeat := w.send(lateProjection, `Idempotency-Key: "k"`)
+		repeat.Check(w.t, http.StatusAccepted, `"generation":`+generation)
+		repeat.CheckHeader(w.t, request.HeaderRepeated, generation)
+	})
+	inLateWorld(t, "unchanged projection", func(w *lateWorld) {
+		generation := fmt.Sprint(`"generation":`, w.Store.Last()+1)
+		w.run(lateProjection)
+		w.send(lateProjection, callKey).Check(w.t, http.StatusOK, generation)
+		w.send(lateProjection, callKey).Check(w.t, http.StatusOK, generation, `"state":"live"`)
+	})
+	inLateWorld(t, "parked events", func(w *lateWorld) {
+		w.run(lateGroup, latePlaced, lateLease, latePark)
+		for range 2 {
+			w.send(`POST /v1/groups/mailer/parked/drop {}`, callKey).Check(w.t, http.StatusOK, `"events":1`)
+		}
+	})
+	inLateWorld(t, "workflow command", func(w *lateWorld) {
+		w.run(lateWorkflow, latePlaced, lateRun, lateSleep)
+		for range 2 {
+			w.send(lateCommand("cancel", `,"reason":"r"`), callKey).Check(w.t, http.StatusOK, "is cancelled")
+		}
+	})
+}
+
+// A client may replace its token between two attempts, but a token without the permission can neither use a key up nor probe it.
+func TestCallKey_OtherCallers(t *testing.T) {
+	ts := apitest.Serve(t, apitest.NewNode())
+	ts.Require()
+	before, after := ts.Token(t, "before", event.Rights{Admin: true}), ts.Token(t, "after", event.Rights{Admin: true})
+	team := ts.Token(t, "team", event.Rights{Define: []string{"mailer"}, Read: []string{"mail-*"}})
+	define := func(headers ...string) apitest.Answer {
+		return ts.Do("PUT", "/v1/groups/mailer", `{"match":{"category":"order"}}`, append(headers, apitest.IsJSON, callKey)...)
+	}
+	define(team).Check(t, http.StatusForbidden)
+	define(before).Check(t, http.StatusCreated)
+	ts.Do("DELETE", "/v1/groups/mailer", "", after).Check(t, http.StatusNoContent)
+	define(team).Check(t, http.StatusForbidden)
+	define(after).CheckProblem(t, http.StatusConflict, api.CodeAlreadySettled)
+	ts.Get("/v1/groups/mailer", after).Check(t, http.StatusNotFound)
+}
+
+func TestCallKey_SurvivesErasure(t *testing.T) {
+	inLateWorld(t, "token", func(w *lateWorld) {
+		w.send(lateToken, callKey).Check(w.t, http.StatusCreated)
+		w.run(`DELETE /v1/tokens/shop`, fmt.Sprintf(`POST /v1/erasures {"positions":[%d],"reason":"r"}`, w.Store.Last()))
+		w.expectNoEvent(http.StatusConflict, lateToken, callKey)
+	})
+}
+
+// A client that gets a final response continues with other work, so a call that could not be recorded must not get one.
+func TestCallKey_NoFinalResponseWithoutRecord(t *testing.T) {
+	inLateWorld(t, "unchanged and rejected", func(w *lateWorld) {
+		w.run(lateGroup)
+		w.Store.Set(func() { w.Store.Undefined = errors.New("the leader is gone") })
+		for _, text := range []string{lateGroup, `DELETE /v1/groups/other`, `DELETE /v1/streams/order-1`} {
+			w.send(text, callKey).CheckProblem(w.t, http.StatusGatewayTimeout, api.CodeOutcomeUnknown)
+		}
+	})
+}
+
+// A retry finishes a call whose first attempt has committed only some of its commands.
+func TestCallKey_InterruptedBetweenCommands(t *testing.T) {
+	inLateWorld(t, "workflow", func(w *lateWorld) {
+		w.Store.Set(func() {
+			w.Store.Defining = func() { w.Store.Set(func() { w.Store.Undefined = errors.New("interrupted") }) }
+		})
+		w.send(lateWorkflow, callKey, firstAttempt).Check(w.t, http.StatusGatewayTimeout)
+		w.Store.Set(func() { w.Store.Defining, w.Store.Undefined = nil, nil })
+		w.send(lateWorkflow, callKey).Check(w.t, http.StatusNoContent)
+		w.send("GET /v1/projections/fulfil").Check(w.t, http.StatusOK)
+	})
+}
+
+// Nodes of release 0.10 must be able to apply everything until the cluster version rises.
+func TestCallKey_IgnoredBeforeItsClusterVersion(t *testing.T) {
+	ts := apitest.Serve(t, apitest.NewNodeAt(event.ClusterVersionCalls-1))
+	for range 2 {
+		ts.Do("PUT", "/v1/groups/mailer", `{}`, apitest.IsJSON, callKey).Check(t, http.StatusCreated)
+		ts.Do("DELETE", "/v1/groups/mailer", "", callKey).Check(t, http.StatusNoContent)
+		ts.Do("DELETE", "/v1/streams/order-1", "", callKey).Check(t, http.StatusNotFound)
+	}
+	for _, e := range ts.Store.All() {
+		if e.Stream == event.StreamCalls || e.AppendKey != "" {
+			t.Errorf("the %s at position %d records a call, want no such format yet", e.Type, e.Position)
+		}
+	}
+}
