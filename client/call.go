@@ -57,6 +57,8 @@ type call struct {
 	limit  time.Duration // timeout per attempt; zero means Config.AttemptTimeout
 	buffer []byte        // optional buffer for the response body
 
+	isFirstAttempt bool // addKey has set the key, and no attempt can have reached a node yet
+
 	final func(*Problem) bool // replaces Problem.isFinal if it is not nil
 
 	defaultConsistency bool // the request starts a read that does not set Local
@@ -126,6 +128,7 @@ func (c *Client) fetchInto(ctx context.Context, r *call, v any) (*response, erro
 func (c *Client) do(ctx context.Context, r *call) (*response, error) {
 	c.learnIfDue(ctx)
 	sent := *r
+	sent.addKey()
 	var err error
 	if sent.log, err = c.history.logFor(r.log, r.position, r.write); err != nil {
 		return nil, err
@@ -190,6 +193,7 @@ func (c *Client) retry(ctx context.Context, r *call, first *failedAttempt) (*res
 		}
 
 		attempts.noteFailure(ctx, err, r.write)
+		r.isFirstAttempt = r.isFirstAttempt && !attempts.unknown
 		if r.awaitsFloor && codeOf(err) == CodeBeyondEnd {
 			c.history.noteFloorLost()
 		}
@@ -276,6 +280,9 @@ func (c *Client) exchange(ctx context.Context, node string, r *call) (_ *respons
 		return more.next(r.buffer)
 	}
 	defer resp.Body.Close()
+	if r.isFirstAttempt && w.replayed.Load() {
+		return nil, errResent
+	}
 
 	result := &response{status: resp.StatusCode, header: resp.Header, node: node}
 	buffer := r.buffer
@@ -312,6 +319,9 @@ func (r *call) setHeaders(header http.Header) {
 	}
 	if r.awaitsFloor {
 		header.Set(headerSession, "true")
+	}
+	if r.isFirstAttempt {
+		header.Set(headerFirstAttempt, "true")
 	}
 	for name, value := range r.header {
 		header.Set(name, value)

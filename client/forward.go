@@ -51,6 +51,9 @@ func (f forwarding) RoundTrip(r *http.Request) (*http.Response, error) {
 				}
 			}
 		}
+		if r.Body == nil || r.Body == http.NoBody { // the request may be sent again
+			out.Header.Del(headerFirstAttempt)
+		}
 		var resp *http.Response
 		if resp, err = f.send(node, out); err == nil {
 			c.noteResponse(node, resp.Header)

@@ -34,7 +34,7 @@ func (c *Client) Group(ctx context.Context, name string) (Group, error) {
 }
 
 // DeleteGroup deletes a consumer group. Its workers stop with an error that satisfies [IsNotFound]. DeleteGroup returns
-// the same error if the group does not exist, which can also mean that an earlier attempt deleted it.
+// the same error if the group does not exist. Before cluster version 13, that can also mean that an earlier attempt deleted it.
 func (c *Client) DeleteGroup(ctx context.Context, name string) error {
 	_, err := c.do(ctx, change(http.MethodDelete, groupPath(name), nil))
 	return explainUnknown(err, "the group was deleted; it is safe to retry")

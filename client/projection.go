@@ -92,7 +92,7 @@ func (c *Client) TryProjection(ctx context.Context, definition []byte, o TryOpti
 }
 
 // DeleteProjection deletes a projection with its rows and guards. If the projection does not exist, the error satisfies
-// [IsNotFound], which can also mean that an earlier attempt of this call deleted it.
+// [IsNotFound]. Before cluster version 13, that can also mean that an earlier attempt of this call deleted it.
 func (c *Client) DeleteProjection(ctx context.Context, name string) error {
 	_, err := c.do(ctx, change(http.MethodDelete, projectionPath(name), nil))
 	return explainUnknown(err, "the projection was deleted; it is safe to retry")

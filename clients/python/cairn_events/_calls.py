@@ -14,6 +14,7 @@ from typing import Any
 from urllib.parse import quote
 
 from ._address import Address, address, proxy_note
+from ._event import new_id
 from ._history import History, changed
 from ._http import BrokenResponse, Connection, Exchange, Response
 from ._io import IO
@@ -38,6 +39,8 @@ from .errors import (
     Unavailable,
 )
 
+# Tells the node that no other attempt can be in flight, so a write that changes nothing needs no record in the log.
+_FIRST_ATTEMPT = "Cairn-First-Attempt"
 _MIN_BACKOFF = 0.02
 _MAX_BACKOFF = 1.0
 _LONGEST_LIMIT_PAUSE = 10  # whatever the node has said, because the limit may have been lifted
@@ -106,6 +109,9 @@ class Caller:
         """Make the attempts of do, without changing the consistency of the request."""
         self.learn_if_due()
         sent = request.in_log(self.history.log_for(request.log, request.position, request.write))
+        adds_key = request.needs_key()
+        if adds_key:  # an attempt may arrive after its retry has returned, and must then not take effect again
+            sent.header = {**request.header, "Idempotency-Key": new_id(), _FIRST_ATTEMPT: "true"}
         tries = Retries(self, request.leader, once=request.once, is_final=request.is_final)
         while True:
             if self.closed:
@@ -119,6 +125,8 @@ class Caller:
             except (Refusal, OSError) as error:
                 failed = None
                 tries.note(error, request.write)
+                if adds_key and tries.unknown:
+                    sent.header.pop(_FIRST_ATTEMPT, None)
                 if request.awaits_floor and isinstance(error, Refusal) and isinstance(error.problem, BeyondEnd):
                     self.history.note_floor_lost()
                 if request.may_be_missing and isinstance(error, Refusal) and isinstance(error.problem, NotFound) and error.problem.as_of:

@@ -16,6 +16,9 @@ from .errors import ConditionFailed, DiskFull, NotAttempted, Problem, Projection
 CHANGE_LIMIT = 35
 """Seconds that a node may take for a change that is no append."""
 
+_SELF_IDENTIFIED = ("/append", "/events", "/lease", "/settle", "/report")
+"""The endings of the POST requests whose retries are recognized by event IDs or fencing tokens."""
+
 _is_plain = re.compile(r"[A-Za-z0-9_.~-]*").fullmatch
 _is_token = re.compile(r"[!-~]*").fullmatch
 
@@ -69,6 +72,12 @@ class Request:
         """Return a copy that names another log. dataclasses.replace takes much longer."""
         return Request(self.target, self.method, self.body, self.header, log, self.position, self.leader, self.write, self.once, self.limit,
                        self.alone, self.may_be_missing, self.is_final, self.outside_session, self.awaits_floor)
+
+    def needs_key(self) -> bool:
+        """Report whether the request is a write that may be retried, and whose attempts a node cannot recognize without a key."""
+        if not self.write or self.once or self.header.get("Idempotency-Key"):
+            return False
+        return self.method != "POST" or not self.target.partition("?")[0].endswith(_SELF_IDENTIFIED)
 
 
 class NotSent(OSError):

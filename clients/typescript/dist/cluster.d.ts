@@ -1,5 +1,5 @@
 import type * as api from "./api.js";
-import type { Answer, Call, Settings } from "./call.js";
+import { type Answer, type Call, type Settings } from "./call.js";
 import { History } from "./history.js";
 import { Nodes } from "./nodes.js";
 import { Session } from "./session.js";

@@ -4,6 +4,8 @@ import { Problem } from "./errors.js";
 export declare class Retries {
     #private;
     constructor(cluster: Sender, call: Call);
+    /** True if an earlier attempt may have committed, or may still commit. */
+    get isUnknown(): boolean;
     /** Returns the node for the next attempt. `made` records an attempt that the caller has already made. */
     next(made?: string): string;
     /** Waits before the next attempt, or throws the call's error if it must not be retried. */

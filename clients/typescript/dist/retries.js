@@ -26,6 +26,10 @@ export class Retries {
         this.#cluster = cluster;
         this.#call = call;
     }
+    /** True if an earlier attempt may have committed, or may still commit. */
+    get isUnknown() {
+        return this.#unknown;
+    }
     /** Returns the node for the next attempt. `made` records an attempt that the caller has already made. */
     next(made) {
         const { nodes } = this.#cluster;

@@ -1,6 +1,6 @@
 import type * as api from "./api.js";
 import { Attempt, abortable } from "./attempt.js";
-import type { Answer, Call, Settings } from "./call.js";
+import { type Answer, type Call, needsKey, type Settings, withKey } from "./call.js";
 import { LogChanged, Unauthenticated } from "./errors.js";
 import { History } from "./history.js";
 import { parse } from "./json.js";
@@ -12,6 +12,7 @@ import { isPlaced, isSessionRead, Session } from "./session.js";
 import { SharedReads } from "./sharedreads.js";
 import type { Request, Response, Transport } from "./transport.js";
 import type { Turns } from "./turns.js";
+import { newId } from "./uuid.js";
 
 /** The slowest acceptable upload, in bytes per millisecond. It extends the timeout of large requests. */
 const uploadRate = 256;
@@ -74,13 +75,16 @@ export class Cluster {
     this.tend();
     const log = this.history.logFor(call.place ?? { position: 0, log: "" }, call.write ?? false);
     const retries = new Retries(this, call);
+    // An attempt may arrive after its retry has returned, and must then not take effect again.
+    const key = needsKey(call) ? newId() : undefined;
     let failed = first;
     for (;;) {
       const node = retries.next(failed?.node);
       try {
         if (failed) throw failed.error;
+        const sent = key === undefined ? call : withKey(call, key, !retries.isUnknown);
         // The client may have learned the log ID, and the node's address, since the call began.
-        const answer = await this.attempt(node, call, log || this.history.newest);
+        const answer = await this.attempt(node, sent, log || this.history.newest);
         this.history.see(answer.log, answer.position);
         return answer;
       } catch (error) {

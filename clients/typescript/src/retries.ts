@@ -31,6 +31,11 @@ export class Retries {
     this.#call = call;
   }
 
+  /** True if an earlier attempt may have committed, or may still commit. */
+  get isUnknown(): boolean {
+    return this.#unknown;
+  }
+
   /** Returns the node for the next attempt. `made` records an attempt that the caller has already made. */
   next(made?: string): string {
     const { nodes } = this.#cluster;

@@ -73,6 +73,10 @@ async function attempt(
   if (path === "/v1/streams") headers["Cairn-Short-Pages"] = "true"; // a page may then be empty, and still have `next`
   if (age) headers["Cache-Control"] = `max-age=${age}`;
   if (body !== undefined) headers["Content-Type"] = media;
+  // The page retries no write, but a browser or a proxy may. An append is identified by the IDs of its events.
+  if (method !== "GET" && path !== "/v1/append") {
+    headers["Idempotency-Key"] = crypto.getRandomValues(new Uint32Array(4)).join("-"); // randomUUID needs HTTPS
+  }
   const late = AbortSignal.timeout(within * 1000);
   let response;
   let text;

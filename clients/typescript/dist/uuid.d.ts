@@ -1,0 +1,2 @@
+/** Returns a new UUIDv7. */
+export declare function newId(): string;
