@@ -2,11 +2,14 @@ package groups
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"net/http"
 
 	"cairn/client/api"
 	"cairn/event"
 	"cairn/feature/work"
+	"cairn/fsm"
 	"cairn/httpapi/request"
 )
 
@@ -19,10 +22,28 @@ func (s *Service) setPaused(x *request.Exchange, name string) error {
 	if _, err := s.controlled(ctx, x, name); err != nil {
 		return err
 	}
-	if _, err := s.Change(ctx, event.StreamGroups, event.TypeGroupPaused, event.GroupPaused{Name: name, Paused: x.Route == pathPause}); err != nil {
-		return s.ChangeError(err)
+	if err := s.changeGroup(ctx, name, event.TypeGroupPaused, event.GroupPaused{Name: name, Paused: x.Route == pathPause}); err != nil {
+		return err
 	}
 	return s.answerGroup(ctx, x, http.StatusOK, name)
+}
+
+// changeGroup commits an event for a group that this node knows. The node may not have applied the group's deletion yet, so it checks
+// whether that has caused a rejection.
+func (s *Service) changeGroup(ctx context.Context, name, typ string, body any) error {
+	_, err := s.Change(ctx, event.StreamGroups, typ, body)
+	if err == nil {
+		return nil
+	}
+	if errors.As(err, new(*fsm.RefusedError)) {
+		if err := s.AwaitCurrent(ctx); err != nil {
+			return err
+		}
+		if s.Reads.Groups().Find(name) == nil {
+			return errNoGroup(name)
+		}
+	}
+	return s.ChangeError(err)
 }
 
 // seekGroup handles POST /v1/groups/{name}/seek. It first pauses the group until no leases are outstanding, because two

@@ -259,7 +259,11 @@ func (s *Service) deleteGroup(x *request.Exchange, name string) error {
 	if _, err := s.controlled(ctx, x, name); err != nil {
 		return err
 	}
-	return s.AnswerChange(ctx, x, event.StreamGroups, event.TypeGroupDeleted, event.GroupDeleted{Name: name})
+	if err := s.changeGroup(ctx, name, event.TypeGroupDeleted, event.GroupDeleted{Name: name}); err != nil {
+		return err
+	}
+	x.SetPosition(s.Applied())
+	return x.AnswerNothing()
 }
 
 // listGroups handles GET /v1/groups.
