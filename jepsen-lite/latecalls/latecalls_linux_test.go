@@ -18,9 +18,10 @@ import (
 )
 
 const (
-	operators     = 3
-	callsPerRound = 40 // of each operator
-	keptRequests  = 4  // how many requests a gateway may keep beyond the call that follows them
+	operators       = 3
+	callsPerRound   = 40 // of each operator
+	callsPerSubject = 8  // consecutive calls for one subject, so that late attempts meet newer changes
+	keptRequests    = 4  // how many requests a gateway may keep beyond the call that follows them
 )
 
 // operator makes one call at a time. Its fields belong to the goroutine that runs it.
@@ -30,6 +31,8 @@ type operator struct {
 	gateway           *gateway
 	disturbed, direct *client.Client
 
+	steps      int
+	current    string // the subject of the latest step
 	subjects   map[string]subject
 	calls      map[string][]string // by subject
 	violations map[string]error    // by subject; the model of such a subject is no longer valid
@@ -40,6 +43,7 @@ func newOperator(t *testing.T, c *cluster, number int, seed uint64) *operator {
 		name:     fmt.Sprint("operator", number),
 		random:   rand.New(rand.NewPCG(seed, uint64(number))),
 		gateway:  &gateway{running: t.Context(), random: rand.New(rand.NewPCG(seed, uint64(operators+number)))},
+		steps:    number * callsPerSubject, // so that a fault meets calls of several kinds
 		subjects: newSubjects(), calls: map[string][]string{}, violations: map[string]error{},
 	}
 	p, err := proxy.Start(c.urls, o.gateway.filter)
@@ -66,7 +70,12 @@ func newOperator(t *testing.T, c *cluster, number int, seed uint64) *operator {
 
 // step makes a random call, lets the gateway deliver some earlier attempts, and then checks the state.
 func (o *operator) step(ctx context.Context) {
-	name := pick(o.random, slices.Sorted(maps.Keys(o.subjects))...)
+	if o.steps%callsPerSubject == 0 {
+		names := slices.Sorted(maps.Keys(o.subjects))
+		o.current = names[(o.steps/callsPerSubject)%len(names)]
+	}
+	o.steps++
+	name := o.current
 	if o.violations[name] != nil {
 		return
 	}

@@ -176,7 +176,7 @@ type erasedStream struct{ stream }
 func (s *erasedStream) change(ctx context.Context, o *operator) (string, error) {
 	name := o.name + ".person-1"
 	request := client.ErasureRequest{Reason: "requested"}
-	call := pick(o.random, "append", "erase by stream", "erase by tag")
+	call := pick(o.random, "append", "append", "erase by stream", "erase by tag")
 	switch call {
 	case "append":
 		return s.add(ctx, o, name)
@@ -199,7 +199,7 @@ type deletedStream struct{ stream }
 
 func (s *deletedStream) change(ctx context.Context, o *operator) (string, error) {
 	name := o.name + ".cart-1"
-	call := pick(o.random, "append", "delete", "delete by prefix")
+	call := pick(o.random, "append", "append", "delete", "delete by prefix")
 	if call == "append" {
 		return s.add(ctx, o, name)
 	}
