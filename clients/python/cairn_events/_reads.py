@@ -179,6 +179,7 @@ class Reads:
     ) -> Any:
         """Send any other request, such as "GET", "/v1/projections", with the same retries. Return what the node says.
         A POST that may have succeeded is not repeated, and raises OutcomeUnknown, unless it has an Idempotency-Key header.
+        Neither is a change to the cluster's size or members.
 
         timeout is how many seconds a node may stay silent in one attempt. The default is attempt_timeout, or 35 for a
         POST, plus the wait, timeout and during parameters of the URL.
@@ -186,6 +187,7 @@ class Reads:
         /v1/openapi.json lists all of them."""
         header = {name.title(): value for name, value in (headers or {}).items()}
         write, once = method.upper() not in ("GET", "HEAD"), method.upper() == "POST" and not header.get("Idempotency-Key")
+        once = once or (write and target.startswith(("/v1/cluster/size", "/v1/cluster/members/")))  # no key can stop a late attempt of these
         long_poll = sum(seconds(value) for name, value in parse_qsl(target.partition("?")[2]) if name in ("wait", "timeout", "during"))
         limit = timeout or long_poll + (CHANGE_LIMIT if method.upper() == "POST" else self._caller.options.attempt_timeout)
         form = None if body is None else encode(body).encode()

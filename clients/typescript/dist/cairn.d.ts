@@ -413,7 +413,8 @@ export declare abstract class Client<Events extends AnyEvent = AnyEvent> {
     cluster(): Promise<api.Cluster>;
     /**
      * Sends any other request of the API, such as `request("GET", "/v1/projections")`, and returns the
-     * response. A POST that may have succeeded is not repeated, unless it has an Idempotency-Key header.
+     * response. A POST that may have succeeded is not repeated, unless it has an Idempotency-Key header. Neither
+     * is a change to the cluster's size or members.
      */
     request<T = unknown>(method: "GET" | "PUT" | "POST" | "DELETE", path: string, body?: unknown, options?: RequestOptions): Promise<T>;
     /** Closes idle connections. */

@@ -10,7 +10,6 @@ import { followPage } from "./followpage.js";
 import { followRows } from "./followrows.js";
 import { resolveParked } from "./groups.js";
 import { highest, part } from "./history.js";
-import { newId } from "./ids.js";
 import { stringifyEvents } from "./json.js";
 import { countEvents, eventCall, eventChanges, listNames, listStreams, readEvent, streamVersion, } from "./lookups.js";
 import { Model } from "./model.js";
@@ -31,6 +30,7 @@ import { listRows, readRow, rowHistory, rowsPage, streamState, } from "./rows.js
 import { sendToTimer } from "./timers.js";
 import { timerTime } from "./times.js";
 import { currentTrace } from "./trace.js";
+import { newId } from "./uuid.js";
 import { Work, workerOptionNames } from "./work.js";
 /** A client of one cluster. It supports concurrent calls, and does not keep the process alive while it is idle. */
 export class Client {
@@ -630,7 +630,8 @@ export class Client {
     }
     /**
      * Sends any other request of the API, such as `request("GET", "/v1/projections")`, and returns the
-     * response. A POST that may have succeeded is not repeated, unless it has an Idempotency-Key header.
+     * response. A POST that may have succeeded is not repeated, unless it has an Idempotency-Key header. Neither
+     * is a change to the cluster's size or members.
      */
     async request(method, path, body, options = {}) {
         return send(this.#cluster, rawCall(this.#cluster, method, path, body, options));

@@ -5,13 +5,13 @@ import { RowSource } from "./deciderow.js";
 import { ConditionFailed, OutcomeUnknown, Problem, Unavailable } from "./errors.js";
 import { runCommand } from "./fold.js";
 import { Folded } from "./folded.js";
-import { newId } from "./ids.js";
 import { Model, Stale } from "./model.js";
 import { writesOf } from "./newtimer.js";
 import { watch } from "./objects.js";
 import { checkOptions } from "./options.js";
 import { recorded } from "./record.js";
 import { QueuePlace } from "./turns.js";
+import { newId } from "./uuid.js";
 /** Returns the current state of an aggregate, and the position at which it was read. */
 export async function load(cluster, aggregate, options) {
     checkOptions("load", options, ["streams", "query", "failOnErased", "signal"]);

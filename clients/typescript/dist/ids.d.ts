@@ -1,8 +1,6 @@
 import type * as api from "./api.js";
 import type { Cluster } from "./cluster.js";
 import type { NewEvent } from "./events.js";
-import { newId } from "./uuid.js";
-export { newId };
 /**
  * Returns a deterministic ID for an event that is appended in reaction to `event`. `name` identifies the reaction, and
  * `n` numbers its events from 0.

@@ -1,6 +1,5 @@
 import { currentTrace } from "./trace.js";
 import { newId } from "./uuid.js";
-export { newId };
 /**
  * Returns a deterministic ID for an event that is appended in reaction to `event`. `name` identifies the reaction, and
  * `n` numbers its events from 0.

@@ -1,6 +1,5 @@
 import { BaseCheckpointSaver, getCheckpointId, WRITES_IDX_MAP, } from "@langchain/langgraph-checkpoint";
 import { NotFound } from "./errors.js";
-import { newId } from "./ids.js";
 import { Cairn } from "./index.js";
 import { historyOf } from "./langgraphdelta.js";
 import { checkAttempt, once, stepTags } from "./langgraphonce.js";
@@ -11,6 +10,7 @@ import { hearInner, know, load, remember, seenBy, writerOf, writesFor, } from ".
 import { settledAround, turnOf } from "./langgraphturn.js";
 import { saidIn } from "./said.js";
 import { requireLinearizable } from "./session.js";
+import { newId } from "./uuid.js";
 export { CairnStore } from "./langgraphstore.js";
 /** The number of idle threads that are cached. */
 const mostThreads = 1_000;

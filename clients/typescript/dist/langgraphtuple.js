@@ -1,7 +1,7 @@
 import { compareWritesSortKeys, INTERRUPT, maxChannelVersion, RESUME, TASKS, writesSortKey, } from "@langchain/langgraph-checkpoint";
-import { newId } from "./ids.js";
 import { givenTags, saved, tagOf, written } from "./langgraphthread.js";
 import { part } from "./parts.js";
+import { newId } from "./uuid.js";
 /** The number of cached checkpoints per thread. */
 const mostKnown = 100;
 /**

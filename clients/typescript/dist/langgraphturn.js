@@ -1,7 +1,7 @@
 import { ConditionFailed, OutcomeUnknown } from "./errors.js";
-import { newId } from "./ids.js";
 import { saved, tagOf, written } from "./langgraphthread.js";
 import { aroundOf, loadOf, remember, writerOf } from "./langgraphtuple.js";
+import { newId } from "./uuid.js";
 /** The maximum number of sets of pending writes that are tracked per thread. Most are removed at the next checkpoint. */
 const mostTurns = 10_000;
 const turnsByThread = new WeakMap();

@@ -1,6 +1,6 @@
 // Streams a model's answer to live readers: import { LiveAnswer, followAnswer } from "cairn-events/live".
 import { pause } from "./attempt.js";
-import { newId } from "./ids.js";
+import { newId } from "./uuid.js";
 /** The interval between chunks, in milliseconds. Each event permanently occupies 60 bytes, even after deletion. */
 const every = 500;
 /**

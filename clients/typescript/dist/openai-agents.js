@@ -3,7 +3,6 @@ import { createHash } from "node:crypto";
 import { getCurrentTrace, } from "@openai/agents";
 import { SinceRead } from "./erasures.js";
 import { CairnError, ConditionFailed, IdReused, NotFound } from "./errors.js";
-import { newId } from "./ids.js";
 import { Cairn } from "./index.js";
 import { approved, canonical, hasResult, itemOf, resultOf, textOf } from "./openaiitems.js";
 import { currentAgent, saidBy } from "./openaisaid.js";
@@ -11,6 +10,7 @@ import { overtaken } from "./overtaken.js";
 import { appendParts, fits, joined, part } from "./parts.js";
 import { durationOf, saidIn } from "./said.js";
 import { requireLinearizable } from "./session.js";
+import { newId } from "./uuid.js";
 /** The byte budget of one append, below the nodes' limit of 2 MiB. Items that exceed it are first stored in chunks. */
 const mostBytes = 2_000_000;
 /** The estimated bytes of an event, excluding its conversation item, stream name and transcript. */

@@ -1,4 +1,4 @@
-import { newId } from "./ids.js";
+import { newId } from "./uuid.js";
 /** The event type for one part of an oversized value. The parts precede the event that refers to them. */
 export const part = "PartSaved";
 /** The maximum size of a value in one event, which leaves a margin below the limit of 1 MiB. */

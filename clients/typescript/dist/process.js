@@ -2,7 +2,7 @@ import { mayStillSucceed } from "./answers.js";
 import { pause } from "./attempt.js";
 import { Forbidden, NotFound } from "./errors.js";
 import { schemasOf } from "./events.js";
-import { complete, newId } from "./ids.js";
+import { complete } from "./ids.js";
 import { parse, stringify } from "./json.js";
 import { checkOptions } from "./options.js";
 import { evaluateIn } from "./processdecide.js";
@@ -11,6 +11,7 @@ import { Ways } from "./processways.js";
 import { withQuery } from "./reading.js";
 import { noteSettled } from "./settling.js";
 import { currentTrace } from "./trace.js";
+import { newId } from "./uuid.js";
 import { workerOptionNames } from "./work.js";
 const pathOf = (name) => `/v1/processes/${encodeURIComponent(name)}`;
 /** Creates or updates the consumer group that delivers the events of the processes. */

@@ -1,5 +1,5 @@
-import { newId } from "./ids.js";
 import { stringify } from "./json.js";
+import { newId } from "./uuid.js";
 /** Returns the request for an operator's command. Its ID makes retries idempotent. */
 export function processCommand(name, to, command) {
     const path = `/v1/processes/${encodeURIComponent(name)}/${to}`;

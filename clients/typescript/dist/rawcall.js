@@ -2,6 +2,8 @@ import { writeTimeout } from "./endpoints.js";
 import { stringify } from "./json.js";
 import { checkOptions } from "./options.js";
 import { milliseconds } from "./settling.js";
+/** Matches the changes to the cluster's size and members, whose late attempts no key can stop. */
+const ignoresKey = /^\/v1\/cluster\/(size|members\/)/;
 /** Returns the call for a request that the application has composed itself. */
 export function rawCall(cluster, method, path, body, options) {
     checkOptions("request", options, ["timeout", "headers", "signal"]);
@@ -17,7 +19,7 @@ export function rawCall(cluster, method, path, body, options) {
         headers,
         write,
         outsideSession: true,
-        once: method === "POST" && !headers["idempotency-key"],
+        once: (method === "POST" && !headers["idempotency-key"]) || (write && ignoresKey.test(path)),
         limit: options.timeout ?? limit,
         signal: options.signal,
         ...(body !== undefined && { body: stringify(body) }),

@@ -2,10 +2,10 @@
 import { apiPath, send, slowWriteCall } from "./endpoints.js";
 import { InvalidRequest } from "./errors.js";
 import { highest } from "./history.js";
-import { newId } from "./ids.js";
 import { invalid } from "./names.js";
 import { checkOptions, warnOnce } from "./options.js";
 import { withQuery } from "./reading.js";
+import { newId } from "./uuid.js";
 /** Implements `Client.delete`. */
 export async function deleteStream(cluster, stream, options) {
     const call = deleteCall(stream, options, false);

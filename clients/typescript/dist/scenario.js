@@ -4,12 +4,12 @@ import { Aggregate } from "./aggregate.js";
 import { Erased } from "./errors.js";
 import { queryOf, withoutRecordedFields } from "./events.js";
 import { Fold, runCommand } from "./fold.js";
-import { newId } from "./ids.js";
 import { parse, stringifyEvents } from "./json.js";
 import { timerConditions, writesOf } from "./newtimer.js";
 import { checkAppend, checkEvent, checkSelection, checkTimers } from "./rules.js";
 import { milliseconds } from "./settling.js";
 import { timerTime } from "./times.js";
+import { newId } from "./uuid.js";
 /** Marks a given event as erased, so that `fold` receives it with `erased` set and null as its data. */
 export function erased(event) {
     return { ...event, erased: true };

@@ -3,13 +3,13 @@ import { appendBody } from "./appendbody.js";
 import { pause, startTimer } from "./attempt.js";
 import { AlreadySettled, LeaseLost } from "./errors.js";
 import { schemasOf } from "./events.js";
-import { newId } from "./ids.js";
 import { parse, stringify } from "./json.js";
 import { writesOf } from "./newtimer.js";
 import { Outage } from "./outage.js";
 import { withQuery } from "./reading.js";
 import { deliver, end, isSettled, milliseconds, reasonOf, resultOf, Settling, } from "./settling.js";
 import { inTraceOf } from "./trace.js";
+import { newId } from "./uuid.js";
 export const workerOptionNames = ["parallel", "worker", "signal", "grace", "failed", "interrupted"];
 /** How often leases are checked, in milliseconds. */
 const checkEvery = 250;

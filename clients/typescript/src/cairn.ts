@@ -42,7 +42,6 @@ import { type FollowPageOptions, followPage } from "./followpage.js";
 import { type FollowRowsOptions, followRows, type RowBatch } from "./followrows.js";
 import { resolveParked } from "./groups.js";
 import { highest, type Place, part } from "./history.js";
-import { newId } from "./ids.js";
 import { stringifyEvents } from "./json.js";
 import {
   type CountOptions,
@@ -109,6 +108,7 @@ import { sendToTimer } from "./timers.js";
 import { timerTime } from "./times.js";
 import { currentTrace } from "./trace.js";
 import type { Transport } from "./transport.js";
+import { newId } from "./uuid.js";
 import { type Handler, Work, type WorkOptions, workerOptionNames } from "./work.js";
 
 /** Connection options. */
@@ -1065,7 +1065,8 @@ export abstract class Client<Events extends AnyEvent = AnyEvent> {
 
   /**
    * Sends any other request of the API, such as `request("GET", "/v1/projections")`, and returns the
-   * response. A POST that may have succeeded is not repeated, unless it has an Idempotency-Key header.
+   * response. A POST that may have succeeded is not repeated, unless it has an Idempotency-Key header. Neither
+   * is a change to the cluster's size or members.
    */
   async request<T = unknown>(
     method: "GET" | "PUT" | "POST" | "DELETE",

@@ -19,13 +19,13 @@ import { ConditionFailed, OutcomeUnknown, Problem, Unavailable } from "./errors.
 import type { AnyEvent, NewEvent, Recorded } from "./events.js";
 import { runCommand } from "./fold.js";
 import { Folded, type StateSource } from "./folded.js";
-import { newId } from "./ids.js";
 import { Model, Stale } from "./model.js";
 import { type TimerChange, type Writes, writesOf } from "./newtimer.js";
 import { watch } from "./objects.js";
 import { checkOptions } from "./options.js";
 import { recorded } from "./record.js";
 import { QueuePlace } from "./turns.js";
+import { newId } from "./uuid.js";
 
 /** Returns the current state of an aggregate, and the position at which it was read. */
 export async function load<E extends AnyEvent, S>(

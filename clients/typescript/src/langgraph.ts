@@ -14,7 +14,6 @@ import {
   WRITES_IDX_MAP,
 } from "@langchain/langgraph-checkpoint";
 import { NotFound } from "./errors.js";
-import { newId } from "./ids.js";
 import { Cairn } from "./index.js";
 import { historyOf } from "./langgraphdelta.js";
 import { checkAttempt, once, stepTags } from "./langgraphonce.js";
@@ -49,6 +48,7 @@ import {
 import { settledAround, type Turn, turnOf } from "./langgraphturn.js";
 import { saidIn } from "./said.js";
 import { requireLinearizable } from "./session.js";
+import { newId } from "./uuid.js";
 
 export { CairnStore, type CairnStoreOptions } from "./langgraphstore.js";
 

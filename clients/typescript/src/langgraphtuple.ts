@@ -15,10 +15,10 @@ import {
 } from "@langchain/langgraph-checkpoint";
 import type { QueryItem } from "./api.js";
 import type { Recorded } from "./events.js";
-import { newId } from "./ids.js";
 import type { Heard } from "./langgraphsaid.js";
 import { givenTags, type Head, saved, type ThreadStream, tagOf, written } from "./langgraphthread.js";
 import { part } from "./parts.js";
+import { newId } from "./uuid.js";
 
 export interface Value {
   /** The checkpoint, without the channel values that an earlier checkpoint already stores. */

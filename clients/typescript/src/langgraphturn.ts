@@ -2,9 +2,9 @@ import type { RunnableConfig } from "@langchain/core/runnables";
 import type { PendingWrite } from "@langchain/langgraph-checkpoint";
 import type { Condition } from "./api.js";
 import { ConditionFailed, OutcomeUnknown } from "./errors.js";
-import { newId } from "./ids.js";
 import { saved, tagOf, written } from "./langgraphthread.js";
 import { aroundOf, loadOf, remember, type Thread, writerOf } from "./langgraphtuple.js";
+import { newId } from "./uuid.js";
 
 /** The maximum number of sets of pending writes that are tracked per thread. Most are removed at the next checkpoint. */
 const mostTurns = 10_000;

@@ -1,7 +1,7 @@
 // Streams a model's answer to live readers: import { LiveAnswer, followAnswer } from "cairn-events/live".
 import { pause } from "./attempt.js";
 import type { Client } from "./cairn.js";
-import { newId } from "./ids.js";
+import { newId } from "./uuid.js";
 
 /**
  * A chunk of an answer. `attempt` identifies the writer. `at` is the offset of the text, because a writer resends

@@ -12,7 +12,6 @@ import type { Condition } from "./api.js";
 import { SinceRead } from "./erasures.js";
 import { CairnError, ConditionFailed, IdReused, NotFound } from "./errors.js";
 import type { NewEvent, Recorded } from "./events.js";
-import { newId } from "./ids.js";
 import { type AppendOptions, Cairn } from "./index.js";
 import { approved, canonical, hasResult, type ItemData, itemOf, resultOf, textOf } from "./openaiitems.js";
 import { currentAgent, saidBy } from "./openaisaid.js";
@@ -20,6 +19,7 @@ import { overtaken } from "./overtaken.js";
 import { appendParts, fits, joined, part } from "./parts.js";
 import { durationOf, saidIn } from "./said.js";
 import { requireLinearizable } from "./session.js";
+import { newId } from "./uuid.js";
 
 type SessionEvent =
   | { type: "ItemAdded"; data: ItemData }

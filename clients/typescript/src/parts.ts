@@ -1,7 +1,7 @@
 import type { Append } from "./erasures.js";
 import type { NewEvent, Recorded } from "./events.js";
-import { newId } from "./ids.js";
 import type { AppendOptions } from "./index.js";
+import { newId } from "./uuid.js";
 
 /** The event type for one part of an oversized value. The parts precede the event that refers to them. */
 export const part = "PartSaved";

@@ -4,7 +4,7 @@ import { pause } from "./attempt.js";
 import type { Cluster } from "./cluster.js";
 import { Forbidden, NotFound } from "./errors.js";
 import { type AnyEvent, type NewEvent, type Recorded, schemasOf } from "./events.js";
-import { complete, newId } from "./ids.js";
+import { complete } from "./ids.js";
 import { parse, stringify } from "./json.js";
 import { checkOptions } from "./options.js";
 import type { Process } from "./processapi.js";
@@ -14,6 +14,7 @@ import { Ways } from "./processways.js";
 import { withQuery } from "./reading.js";
 import { type Delivery, noteSettled } from "./settling.js";
 import { currentTrace } from "./trace.js";
+import { newId } from "./uuid.js";
 import { type Handler, type WorkOptions, workerOptionNames } from "./work.js";
 
 // A worker runs the function and reports each step or wait that it reaches. The node decides the next action: see

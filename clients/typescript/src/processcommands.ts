@@ -1,7 +1,7 @@
 import type * as api from "./api.js";
 import type { Call } from "./call.js";
-import { newId } from "./ids.js";
 import { stringify } from "./json.js";
+import { newId } from "./uuid.js";
 
 /** Resolves a step with an unknown outcome: either its result, or that it had no effect. */
 export type StepVerdict = { result: unknown } | { not_done: true };

@@ -5,6 +5,9 @@ import { stringify } from "./json.js";
 import { checkOptions } from "./options.js";
 import { milliseconds } from "./settling.js";
 
+/** Matches the changes to the cluster's size and members, whose late attempts no key can stop. */
+const ignoresKey = /^\/v1\/cluster\/(size|members\/)/;
+
 /** Options of `request`. */
 export interface RequestOptions {
   /**
@@ -32,7 +35,7 @@ export function rawCall(cluster: Cluster, method: string, path: string, body: un
     headers,
     write,
     outsideSession: true,
-    once: method === "POST" && !headers["idempotency-key"],
+    once: (method === "POST" && !headers["idempotency-key"]) || (write && ignoresKey.test(path)),
     limit: options.timeout ?? limit,
     signal: options.signal,
     ...(body !== undefined && { body: stringify(body) }),

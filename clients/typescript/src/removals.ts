@@ -6,10 +6,10 @@ import type { Cluster } from "./cluster.js";
 import { apiPath, type CallOptions, send, slowWriteCall } from "./endpoints.js";
 import { InvalidRequest } from "./errors.js";
 import { highest } from "./history.js";
-import { newId } from "./ids.js";
 import { invalid } from "./names.js";
 import { checkOptions, warnOnce } from "./options.js";
 import { withQuery } from "./reading.js";
+import { newId } from "./uuid.js";
 
 /** Options of `delete` and `planDeletion`. */
 export interface DeleteOptions extends CallOptions {

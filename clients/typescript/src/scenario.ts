@@ -6,12 +6,12 @@ import type { AnyModel, Decider } from "./decider.js";
 import { Erased } from "./errors.js";
 import { type AnyEvent, type NewEvent, queryOf, type Recorded, withoutRecordedFields } from "./events.js";
 import { Fold, runCommand } from "./fold.js";
-import { newId } from "./ids.js";
 import { parse, stringifyEvents } from "./json.js";
 import { type NewTimer, type TimerChange, timerConditions, type Write, type Writes, writesOf } from "./newtimer.js";
 import { checkAppend, checkEvent, checkSelection, checkTimers } from "./rules.js";
 import { milliseconds } from "./settling.js";
 import { timerTime } from "./times.js";
+import { newId } from "./uuid.js";
 
 /** A command handler under test, with its given events. */
 export interface Given<E extends AnyEvent, S> {

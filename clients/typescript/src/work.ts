@@ -6,7 +6,6 @@ import { pause, startTimer } from "./attempt.js";
 import type { Cluster } from "./cluster.js";
 import { AlreadySettled, LeaseLost } from "./errors.js";
 import { type AnyEvent, type NewEvent, type Recorded, schemasOf } from "./events.js";
-import { newId } from "./ids.js";
 import { parse, stringify } from "./json.js";
 import { type TimerChange, type Write, writesOf } from "./newtimer.js";
 import { Outage } from "./outage.js";
@@ -23,6 +22,7 @@ import {
   Settling,
 } from "./settling.js";
 import { inTraceOf } from "./trace.js";
+import { newId } from "./uuid.js";
 
 /**
  * Handles an event of a consumer group. Returned events are appended atomically with the acknowledgement, by default to
