@@ -90,6 +90,7 @@ func TestFixture_New(t *testing.T) {
 			n = startFixture(t, dir)
 		case 21:
 			version12InFixture(t, n, "early_")
+			version13InFixture(t, n, "early_")
 		case 22:
 			keepRowsInFixture(t, n)
 			correctInFixture(t, n)
@@ -129,6 +130,7 @@ func TestFixture_New(t *testing.T) {
 			rerunInFixture(t, n)
 		case 39:
 			version12InFixture(t, n, "late_")
+			version13InFixture(t, n, "late_")
 			retryInFixture(t, n)
 		case 30:
 			if err := n.Cluster().Snapshot(t.Context()); err != nil {
@@ -657,6 +659,7 @@ func openFixture(t *testing.T, dir string, golden, rows []byte) {
 	}
 	wantVersion11(t, n, golden)
 	wantVersion12(t, n, golden)
+	wantVersion13(t, n, golden)
 	v := n.Machine().View(0)
 	head, err := v.Head("account-3")
 	v.Close()
