@@ -304,6 +304,10 @@ const (
 	// ClusterVersionGuardedNames keeps the values of event.type for a guard when only other parts of its projection are edited.
 	ClusterVersionGuardedNames = 12
 
+	// ClusterVersionCalls records the idempotency keys of administrative calls, so that each call takes effect at most once. It adds
+	// the $calls system stream.
+	ClusterVersionCalls = 13
+
 	// ClusterVersionNewest is the highest version that this release supports. A new log starts with it if all nodes
 	// support it.
 	ClusterVersionNewest = 13

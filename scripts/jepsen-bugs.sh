@@ -51,6 +51,12 @@ imported() {
   sed -n 's|^ *--- FAIL: TestHistory_BesideLiveTraffic/\([a-z]*\) .*|\1|p' "$out/$1.txt" | sort
 }
 
+# delayed NAME -calls: the same for the test that delivers administrative calls late.
+delayed() {
+  TEST_NODE=$JEPSEN_LITE_BINARY CAIRN_FAULT_BUG=$1 go test -vet=off -ldflags=-s -count=1 ./jepsen-lite/latecalls >"$out/$1.txt" 2>&1 || true
+  sed -n 's|^ *--- FAIL: TestLateCalls/\([a-z]*\) .*|\1|p' "$out/$1.txt" | sort
+}
+
 # tested NAME -test PACKAGE TEST FLAGS…: the same for a model or a directed test, which must fail for a reason of its own.
 tested() {
   local program=$out/${3//\//-}.test
@@ -69,6 +75,7 @@ try() {
   [ "$2" != -seeds ] || run=simulated
   [ "$2" != -drill ] || run=drilled
   [ "$2" != -import ] || run=imported
+  [ "$2" != -calls ] || run=delayed
   [ "$2" != -test ] || run=tested
   # What found it, but for "meaning": so short a run may not mean much.
   found=$($run "$@" | sed /meaning/d | paste -sd, -)
@@ -127,6 +134,9 @@ revived-basis -nodes 3 -workload decisions -nemesis none -time 15s
 upcast-basis -nodes 3 -workload decisions -nemesis none -time 15s
 naive-timeouts -nodes 3 -workload decisions -nemesis none -time 15s -bug= -naive-timeouts
 torn-reads -nodes 3 -workload decisions -nemesis none -time 15s
+repeated-calls -calls
+unrecorded-calls -calls
+late-removals -calls
 history-as-news -import
 history-answers -import
 double-retry -import

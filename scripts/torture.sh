@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 oldest=3bebbd0a # release 0.6, from which the round skip-releases upgrades; CHANGELOG.md names it
-known=(damage models sim upgrade skip-releases recover amnesia all zones decisions releases releases-upgrade salvage erasure overstay late partial slow bug)
+known=(damage models sim upgrade skip-releases recover amnesia all zones late-raft late-calls decisions releases releases-upgrade salvage erasure overstay late partial slow bug)
 rounds=("${@:3}")
 [ ${#rounds[@]} != 0 ] || rounds=("${known[@]}")
 for round in "${rounds[@]}"; do
@@ -29,6 +29,8 @@ plan() {
     recover) command=("${real[@]}" -nemesis 'recover,power,partition' -standby -time 45s) ;;
     all) command=("${real[@]}" -nemesis all -time 3m) ;;
     zones) command=("${real[@]}" -nodes 3 -round-trip 40ms -workload 'append,retry,readback,erasure,session' -nemesis 'full,partition,pause' -time 75s) ;;
+    late-raft) command=("${real[@]}" -nemesis 'late-raft,kill,membership' -time 90s) ;;
+    late-calls) command=(env "TEST_SEED=$2" TEST_FULL=1 go test -vet=off -ldflags=-s -count=1 ./jepsen-lite/latecalls) ;;
     decisions) command=("${real[@]}" -workload 'decisions,reuse,append' -nemesis 'kill,pause,partition,usurp' -time 45s) ;;
     releases) command=(go run ./jepsen-lite/releases -seed "$2" -out "$3" -seeds 60 -releases 6) ;;
     releases-upgrade) command=(go run ./jepsen-lite/releases -seed "$2" -out "$3" -seeds 18 -upgrade-from "$release") ;;

@@ -177,6 +177,21 @@ var all = []Mistake{
 		old: `e.History || !l.hearsIn(`,
 		new: `!WRONG && OLD`,
 	}}},
+	{"repeated-calls", "Apply accepts a command of a call that the log has recorded", []patch{{
+		old: `d.recordedCall(c); err != nil || position > 0`,
+		new: `OLD && !WRONG`,
+	}}},
+	{"unrecorded-calls", "a retry that changes nothing does not record its call", []patch{{
+		old: `!isFinal || isOnlyAttempt && !a.hasSteps`,
+		new: `WRONG || OLD`,
+	}}},
+	{"late-removals", "a repeated erasure or deletion selects events beyond its first command", []patch{{
+		old: `target.firstCommand != nil`,
+		new: `OLD && !WRONG`,
+	}, {
+		old: `if err := remover.keepEventsAfter(`,
+		new: `if WRONG { return plan, nil }; OLD`,
+	}}},
 	{"no-read-round", "a leader answers linearizable reads without confirming its leadership", []patch{{
 		old: `return index, n.confirmTerm(ctx, term)`,
 		new: `if WRONG { return index, nil }; OLD`,
