@@ -11,7 +11,7 @@
 // Partitions, packet loss and delays are therefore simple to implement, apply per direction and pair of machines, take
 // effect with the next packet, and are counted. This needs no external commands, and no bridge, packet filter or netem,
 // which some kernels lack. A partition behaves like an unplugged cable: connections stay open and hang, and the sender
-// gets no error.
+// gets no error. [Lab.Intercept] instead stalls single connections between nodes, and delivers their packets later.
 //
 // The lab is unsuitable for network benchmarks. A small request with its response takes about
 // 0.2 ms, compared with 0.05 ms on loopback, and most of the difference is CPU time of the harness.

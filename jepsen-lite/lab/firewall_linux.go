@@ -11,11 +11,6 @@ import (
 // mtu is that of jumbo frames, so that a packet-size limit can lie between the sizes of a TLS handshake and a full packet.
 const mtu = 9000
 
-const (
-	frameFlags = frameHeader + 13 // offset of the TCP flags in a frame
-	flagSYN    = 0x02
-)
-
 // Firewall drops the packets between nodes that match the rules of f, and counts them as cut. It replaces earlier rules.
 func (l *Lab) Firewall(f partial.Fault) { l.net.firewall.Store(&f) }
 

@@ -54,6 +54,8 @@ type ethernet struct {
 	firewall atomic.Pointer[partial.Fault]  // nil until the first call of Lab.Firewall
 	readers  sync.WaitGroup
 	spied    atomic.Bool // a frame had spyText in it
+
+	interception atomic.Pointer[interception] // nil except during Lab.Intercept
 }
 
 // spyText is part of the names of most streams.
@@ -170,8 +172,12 @@ func (e *ethernet) read(from int, p *port) {
 		case err != nil || n < frameHeader:
 			continue // the device was down for a moment, or the packet was not IPv4
 		}
-		if to, ok := machineAt(frame[frameDest:]); ok && to != from {
-			e.spy(frame[:n])
+		to, ok := machineAt(frame[frameDest:])
+		if !ok || to == from {
+			continue
+		}
+		e.spy(frame[:n])
+		if in := e.interception.Load(); in == nil || !in.takes(from, to, frame[:n]) {
 			e.links[from][to].carry(frame[:n])
 		}
 	}
