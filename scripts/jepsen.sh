@@ -8,7 +8,7 @@ mkdir -p bin
 export GOFLAGS="-ldflags=-s ${GOFLAGS:-}" # also for the node; stack traces need no debug symbols, which are slow to link
 go build -o bin/jepsen-lite ./jepsen-lite
 status=0
-bin/jepsen-lite -nodes 5 -nemesis kill,pause,partition,power,membership,install,archive,corrupt -time 2m -partial leader-mtu-4000 "$@" || status=$?
+bin/jepsen-lite -nodes 5 -nemesis kill,pause,partition,power,membership,install,late-raft,archive,corrupt -time 2m -partial leader-mtu-4000 "$@" || status=$?
 if [ "$status" = 3 ]; then
   if [ "$(id -u)" = 0 ] && [ "${CI:-}" = true ]; then
     echo "jepsen.sh: FAILED: refused, as root with CI=true" >&2

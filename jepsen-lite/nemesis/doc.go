@@ -25,6 +25,7 @@ func kinds() []kind {
 		{"pause", "nodes are paused (SIGSTOP) and resumed"},
 		{"partition", "one-way, halves, overlapping majorities, a leader cut off from nodes or from clients"},
 		{"slow", "links are slow or lose packets"},
+		{"late-raft", "single connections between nodes stall, so that requests and snapshots arrive late, twice or from dead processes"},
 		{"power", "nodes are killed and lose data that was not fsynced, as in a power failure (needs FUSE)"},
 		{"disk", "a disk fails (EIO), tears a write or stalls (needs FUSE)"},
 		{"full", "the disks have less free space than their reserve (needs FUSE)"},

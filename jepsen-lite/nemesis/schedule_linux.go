@@ -42,6 +42,7 @@ func strikes() map[string]strike {
 		"power": (*World).power, "disk": (*World).failDisk, "usurp": (*World).usurp, "membership": (*World).membership,
 		"install": (*World).absence, "restart": (*World).restart, "upgrade": (*World).upgrade, "full": (*World).fillDisks,
 		"archive": (*World).unmount, "corrupt": (*World).corrupt, "damage": (*World).damageFiles, "recover": (*World).survivor,
+		"late-raft": (*World).lateRaft,
 	}
 }
 
@@ -178,7 +179,7 @@ func family(kind string) string {
 	switch kind {
 	case "partition", "slow", "usurp":
 		return "links"
-	case "install": // healing one starts all nodes, which would end the other
+	case "install", "late-raft": // each keeps a node away, and healing one would end the other
 		return "absence"
 	}
 	return ""
