@@ -17,6 +17,7 @@ const (
 	stallChance  = 0.05
 	longestStall = 4 * time.Second
 	resetDelay   = 200 * time.Millisecond // lets the caller finish its request
+	catchUpTime  = 8 * time.Second        // how long a follower's installs and downloads may be hindered
 	answerTime   = 500 * time.Millisecond // lets the nodes respond to the last late requests
 )
 
@@ -33,7 +34,8 @@ func (w *World) lateRaft(context.Context) (*fault, error) {
 		what: "requests and responses between the nodes arrive late or never", lasts: time.Second, last: true,
 		heal: func(ctx context.Context) (map[string]int64, error) {
 			defer end()
-			if err := w.lateInstall(ctx, s, killsLeader); err != nil {
+			restarted, err := w.lateInstall(ctx, s, killsLeader)
+			if err != nil {
 				return nil, err
 			}
 			stalls := s.stop()
@@ -41,6 +43,12 @@ func (w *World) lateRaft(context.Context) (*fault, error) {
 				stall.Deliver()
 			}
 			_ = sleep.For(ctx, answerTime)
+			end()
+			// Another fault that is healed next may count on these nodes.
+			if err := w.ready(ctx, time.Minute, restarted...); err != nil {
+				return nil, err
+			}
+
 			effects := countFates(stalls)
 			if effects[answeredLate] == 0 {
 				return nil, nil // the other counts would make the fault look effective
@@ -55,16 +63,16 @@ func (w *World) lateRaft(context.Context) (*fault, error) {
 
 // lateInstall kills a follower, compacts the other nodes' logs, and lets the follower catch up while its installs stall. It then
 // restarts the leader if killsLeader is set. It does nothing if another fault keeps a node down, because the rest may be no majority.
-func (w *World) lateInstall(ctx context.Context, s *staller, killsLeader bool) error {
+func (w *World) lateInstall(ctx context.Context, s *staller, killsLeader bool) (restarted []*lab.Node, err error) {
 	all := w.Lab.Nodes()
 	leader := w.leader(ctx)
 	followers := slices.DeleteFunc(w.free(), func(n *lab.Node) bool { return n == leader })
 	if len(followers) == 0 || alive(all) < int64(len(all)) {
-		return nil
+		return nil, nil
 	}
 	absent := followers[0]
 	if err := absent.Kill(); err != nil {
-		return err
+		return nil, err
 	}
 	for range 2 { // a node may keep the entries that it has just written
 		_ = sleep.For(ctx, time.Second)
@@ -72,18 +80,16 @@ func (w *World) lateInstall(ctx context.Context, s *staller, killsLeader bool) e
 	}
 	s.aimAt(absent.Number())
 	if err := absent.Start(); err != nil {
-		return err
+		return nil, err
 	}
-	if err := w.ready(ctx, time.Minute, absent); err != nil {
-		return err
-	}
+	_ = w.ready(ctx, catchUpTime, absent) // it need not succeed while its connections stall
 	if !killsLeader || leader == nil || w.busy[leader.Number()] {
-		return nil
+		return []*lab.Node{absent}, nil
 	}
 	if err := leader.Kill(); err != nil {
-		return err
+		return nil, err
 	}
-	return leader.Start()
+	return []*lab.Node{absent, leader}, leader.Start()
 }
 
 // compactLogs makes the running nodes take a snapshot. A failure only weakens the fault.
