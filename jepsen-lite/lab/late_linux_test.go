@@ -53,7 +53,7 @@ func TestCluster_LateSnapshotKeepsAcknowledgedEvent(t *testing.T) {
 		return isRequest && s.MayInstall() && streams.add(s)
 	})
 	c.must(c.follower.Start())
-	late := streams.await(c, "the streamed snapshot", func(f Fate) bool { return f.Bytes > markedBytes })
+	late := streams.await(c, "the streamed snapshot", func(f Fate) bool { return f.Bytes >= LeastInstall })
 	downloadsFail.Store(false)
 	streams.reset()
 	c.awaitCaughtUp(c.follower)

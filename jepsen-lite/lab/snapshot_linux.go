@@ -35,5 +35,7 @@ func (n *Node) Snapshot(ctx context.Context) error {
 // Installs counts the snapshots that reached the Raft of any process of the node, and those of them that it installed.
 func (n *Node) Installs() (received, installed int) {
 	log, _ := os.ReadFile(n.LogFile()) // the file is missing before the first start
-	return bytes.Count(log, []byte("snapshot network transfer progress")), bytes.Count(log, []byte("Installed remote snapshot"))
+	count := func(message string) int { return bytes.Count(log, []byte(message)) }
+	received = count("snapshot network transfer progress") + count("ignoring installSnapshot request with older term")
+	return received, count("Installed remote snapshot")
 }

@@ -24,10 +24,13 @@ const handshakeExchanges = 3
 // First reports whether the message belongs to the first exchange after the connection's handshake.
 func (m Message) First() bool { return m.New && m.Exchange == handshakeExchanges+1 }
 
+// LeastInstall is less than the size of any whole install request, which has at least a snapshot's manifest after its first packet.
+const LeastInstall = 1000
+
 // MayInstall reports whether the exchange looks like a snapshot install. A leader opens a connection for each install, and begins with a
 // packet that lists the servers. That is larger than a heartbeat, a vote or the header of a call, but a few entries may have the same size.
 func (m Message) MayInstall() bool {
-	return m.First() && m.openingBytes > 300 && m.openingBytes < 1000
+	return m.First() && m.openingBytes > 300 && m.openingBytes < LeastInstall
 }
 
 // Stall keeps a message, and all that follows it in its direction, until Deliver. Other connections are not affected. The receiver's

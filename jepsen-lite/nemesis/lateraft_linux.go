@@ -82,7 +82,9 @@ func (w *World) lateInstall(ctx context.Context, s *staller, killsLeader bool) (
 	if err := absent.Start(); err != nil {
 		return nil, err
 	}
-	_ = w.ready(ctx, catchUpTime, absent) // it need not succeed while its connections stall
+	hindered, cancel := context.WithTimeout(ctx, catchUpTime)
+	defer cancel()
+	_ = absent.AwaitReady(hindered) // it need not succeed while its connections stall
 	if !killsLeader || leader == nil || w.busy[leader.Number()] {
 		return []*lab.Node{absent}, nil
 	}
@@ -168,8 +170,7 @@ func (s *staller) choose(stall *lab.Stall) bool {
 	case s.stopped:
 		return false
 	case isTarget && len(s.aims) > 0 && stall.Response == s.aims[0]:
-		s.aims = s.aims[1:]
-		time.AfterFunc(resetDelay, stall.Reset)
+		time.AfterFunc(resetDelay, func() { s.resetInstall(stall) })
 	case s.rng.Float64() < stallChance/float64(max(stall.Exchange, 1)):
 		if s.rng.IntN(2) == 0 { // otherwise, the caller waits until its own timeout
 			time.AfterFunc(resetDelay, stall.Reset)
@@ -180,6 +181,17 @@ func (s *staller) choose(stall *lab.Stall) bool {
 	}
 	s.stalls = append(s.stalls, stall)
 	return true
+}
+
+// resetInstall makes the leader repeat what may be an install. If it is one, the next install gets the next aim.
+func (s *staller) resetInstall(stall *lab.Stall) {
+	requestBytes := max(stall.RequestBytes, stall.Fate().Bytes)
+	s.mu.Lock()
+	if requestBytes >= lab.LeastInstall && len(s.aims) > 0 {
+		s.aims = s.aims[1:]
+	}
+	s.mu.Unlock()
+	stall.Reset()
 }
 
 // stop prevents further stalls, and returns those so far.
