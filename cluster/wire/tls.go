@@ -35,9 +35,9 @@ const (
 	helloLabel = "EXPORTER-cairn-hello"
 )
 
-// ErrPlain means that the other side closed the connection when TLS began: it has no secret, or
-// does not support encrypted connections.
-var ErrPlain = errors.New("the other node does not encrypt: it has no cluster secret, or runs an older release")
+// ErrPlain means that the connection ended when TLS began. A node does that if it has no secret, or does not support
+// encrypted connections. A node that stops and a firewall that resets the connection look the same.
+var ErrPlain = errors.New("the connection ended during the TLS handshake: if this persists, the other node has no cluster secret, or runs an older release")
 
 // identityCard holds this process's TLS certificate and the trusted CA for one cluster secret.
 type identityCard struct {
