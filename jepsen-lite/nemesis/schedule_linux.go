@@ -46,7 +46,7 @@ func strikes() map[string]strike {
 	}
 }
 
-// Run injects and heals faults for length, and up to twice as long until each kind has occurred. One or two faults are active at a time,
+// Run injects and heals faults for length, and up to three times as long until each kind has occurred. One or two faults are active at a time,
 // and every kind occurs before any repeats. It returns a *Find, the context's error or a harness error.
 func (w *World) Run(ctx context.Context, kinds []string, length time.Duration, seed uint64) error {
 	w.rng = rand.New(rand.NewPCG(seed, 0))
@@ -61,7 +61,7 @@ func (w *World) Run(ctx context.Context, kinds []string, length time.Duration, s
 	for begun := time.Now(); ; {
 		elapsed := time.Since(begun)
 		allKindsOccurred := deck.turns > 0
-		if elapsed >= 2*length || (elapsed >= length && allKindsOccurred) {
+		if elapsed >= 3*length || (elapsed >= length && allKindsOccurred) {
 			return nil
 		}
 		if sleep.For(ctx, w.between(time.Second, 3*time.Second)) != nil {
