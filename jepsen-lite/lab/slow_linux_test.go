@@ -45,7 +45,12 @@ func TestCluster_LossyLink(t *testing.T) {
 
 // catchUp makes one of three nodes, optionally with a wiped disk, fetch size bytes over links of quality q, while appends continue.
 func catchUp(t *testing.T, size int64, wiped bool, q Quality, needs time.Duration) {
-	l := newCluster(t, "-segment-size", "4MiB", "-savepoint-bytes", "4MiB", "-snapshot-bytes", "4MiB", "-trailing-bytes", "64KiB")
+	// Only a wiped node is meant to get a snapshot. For a node that is down, the leader keeps a quarter of -trailing-bytes.
+	trailingBytes := "128MiB"
+	if wiped {
+		trailingBytes = "64KiB"
+	}
+	l := newCluster(t, "-segment-size", "4MiB", "-savepoint-bytes", "4MiB", "-snapshot-bytes", "4MiB", "-trailing-bytes", trailingBytes)
 	eventually.Succeeds(t, func() error { return get(l.Node(3).URL() + "/readyz") })
 	if err := l.Kill(3); err != nil {
 		t.Fatal(err)
@@ -95,7 +100,6 @@ func catchUp(t *testing.T, size int64, wiped bool, q Quality, needs time.Duratio
 	if last != nil || err != nil {
 		t.Fatalf("not ready: %v, %v", last, err)
 	}
-	// The Raft log always retains several megabytes, regardless of the flags, so only an empty node gets a snapshot.
 	if text, err := os.ReadFile(l.Node(3).LogFile()); err != nil || wiped != bytes.Contains(text, []byte("snapshot fetched")) {
 		t.Errorf("it did not catch up in the way that this is about: %v", err)
 	}
