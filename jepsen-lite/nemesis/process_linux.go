@@ -142,8 +142,8 @@ func (w *World) roll(what string, change func(*lab.Node)) (*fault, error) {
 }
 
 // absence kills a node and restarts it once it needs a snapshot: after every other node has taken two more snapshots,
-// which compacts its Raft log, and has restarted. Without that restart, raft-wal could still read the deleted entries
-// from its file.
+// which compacts its Raft log, and has restarted. Without that restart, release 0.10 and earlier could still read the
+// deleted entries from their file.
 func (w *World) absence(ctx context.Context) (*fault, error) {
 	nodes := w.free()
 	if len(nodes) == 0 {
