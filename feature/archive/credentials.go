@@ -102,7 +102,7 @@ func (c *credentialCache) renew(ctx context.Context) (aws.Credentials, error) {
 		return aws.Credentials{}, fmt.Errorf("the profile %s was added after the start, and has its own endpoint: restart to use it", s.profile.name)
 	}
 
-	name, fetch := s.source()
+	name, fetch := s.source(ctx)
 	if fetch == nil { // keys in a file are read for each request, so that a change takes effect at once
 		return s.storedKeys()
 	}

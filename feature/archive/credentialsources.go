@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
@@ -44,8 +45,9 @@ func allowsMetadata(disabled string) bool { return disabled == "false" }
 // replaces it, because that would change the identity. fetch is nil if storedKeys applies.
 //
 // The SDK's default chain cannot make this choice for settings that work with earlier releases. It prefers a web identity
-// to the profile's own credentials, and rejects AWS_PROFILE=default if there are no files.
-func (s *settings) source() (name string, fetch aws.CredentialsProviderFunc) {
+// to the profile's own credentials, and rejects AWS_PROFILE=default if there are no files. It does
+// decide whether the profile has any other source, so that one which is unknown here is never skipped.
+func (s *settings) source(ctx context.Context) (name string, fetch aws.CredentialsProviderFunc) {
 	p := &s.profile
 	hasOwnCredentials := p.Credentials.HasKeys() || p.CredentialProcess != "" || p.usesSSO()
 	switch {
@@ -59,12 +61,29 @@ func (s *settings) source() (name string, fetch aws.CredentialsProviderFunc) {
 		return "the profile " + p.name, s.fromProfile
 	case p.CredentialProcess != "":
 		return "the profile " + p.name, credentialProgram(p.CredentialProcess).Retrieve
+	case s.hasOtherSource(ctx):
+		return "the profile " + p.name, s.fromProfile
 	case cmp.Or(s.env.ContainerCredentialsRelativePath, s.env.ContainerCredentialsEndpoint) != "":
 		return "the container's role", s.fromContainer
 	case allowsMetadata(os.Getenv("AWS_EC2_METADATA_DISABLED")):
 		return "the EC2 instance's role", s.fromInstance
 	}
 	return "", nil
+}
+
+// hasOtherSource reports whether the SDK would use the profile, and not the role of the container or the instance. It fetches
+// no credentials.
+func (s *settings) hasOtherSource(ctx context.Context) bool {
+	if s.profile.isRejected {
+		return false // loadProfile has reported an error if the profile names an identity
+	}
+	provider, err := s.sdkProvider(ctx)
+	if err != nil {
+		return s.profile.namesIdentity
+	}
+	isOfContainer := aws.IsCredentialsProvider(provider, (*endpointcreds.Provider)(nil))
+	isOfInstance := aws.IsCredentialsProvider(provider, (*ec2rolecreds.Provider)(nil))
+	return !isOfContainer && !isOfInstance
 }
 
 // storedKeys returns the keys in the profile. They are empty if the user has not tried to configure any credentials.
@@ -78,29 +97,41 @@ func (s *settings) storedKeys() (aws.Credentials, error) {
 	return aws.Credentials{}, s.profile.unreadable
 }
 
-// fromProfile lets the SDK resolve a profile that assumes a role or signs in.
+// fromProfile lets the SDK resolve the profile.
 func (s *settings) fromProfile(ctx context.Context) (aws.Credentials, error) {
-	client, err := s.httpClient()
+	if s.profile.isRejected && s.profile.signOn != nil {
+		return s.fromSignOn(ctx)
+	}
+	provider, err := s.sdkProvider(ctx)
+	if err != nil && s.profile.signOn != nil { // the SDK validates more settings here, including variables
+		return s.fromSignOn(ctx)
+	}
 	if err != nil {
 		return aws.Credentials{}, err
 	}
-	if s.profile.isRejected && s.profile.signOn != nil {
-		return s.fromSignOn(ctx, client)
+	return provider.Retrieve(ctx)
+}
+
+// sdkProvider returns the source that the SDK selects for the profile.
+func (s *settings) sdkProvider(ctx context.Context) (aws.CredentialsProvider, error) {
+	client, err := s.httpClient()
+	if err != nil {
+		return nil, err
 	}
 	forRoles, err := s.stsOptions(false /* sendsToken */)
 	if err != nil {
-		return aws.Credentials{}, err
+		return nil, err
 	}
 	tokenService, err := s.tokenService(client)
 	if err != nil {
-		return aws.Credentials{}, err
+		return nil, err
 	}
 	cfg, err := config.LoadDefaultConfig(ctx,
 		config.WithSharedConfigProfile(s.profile.name),
 		config.WithSharedConfigFiles([]string{s.profile.configPath}),
 		config.WithSharedCredentialsFiles([]string{s.profile.credentialsPath}),
 		config.WithHTTPClient(client),
-		config.WithAPIOptions([]func(*middleware.Stack) error{rejectIncomplete}),
+		config.WithAPIOptions([]func(*middleware.Stack) error{rejectIncomplete, s.rejectSharedEndpoint}),
 		config.WithLogger(logging.Nop{}),
 		config.WithDefaultsMode(aws.DefaultsModeLegacy), // the mode "auto" would contact the metadata service
 		config.WithEndpointCredentialOptions(func(o *endpointcreds.Options) { o.HTTPClient = client }),
@@ -114,13 +145,24 @@ func (s *settings) fromProfile(ctx context.Context) (aws.Credentials, error) {
 		config.WithSSOProviderOptions(s.directSSO),
 		config.WithSSOTokenProviderOptions(s.directSSORefresh),
 	)
-	if err != nil && s.profile.signOn != nil { // the SDK validates more settings here, including variables
-		return s.fromSignOn(ctx, client)
+	return cfg.Credentials, err
+}
+
+// directedServices are the services whose endpoint sdkProvider chooses. The agents of containers and instances have no name.
+var directedServices = []string{"", "sts", "sso", "sso_oidc"}
+
+// rejectSharedEndpoint keeps the tokens of every other service away from the endpoint that all services share.
+func (s *settings) rejectSharedEndpoint(stack *middleware.Stack) error {
+	check := func(ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler) (middleware.InitializeOutput, middleware.Metadata, error) {
+		service := strings.ToLower(strings.ReplaceAll(middleware.GetServiceID(ctx), " ", "_"))
+		address, shared, _ := s.endpoint(service) // the SDK reports a missing section itself
+		if address != "" && shared && !slices.Contains(directedServices, service) {
+			err := fmt.Errorf("the store's endpoint must not receive this token: set AWS_ENDPOINT_URL_%s, or use AWS_ENDPOINT_URL_S3 for the store", strings.ToUpper(service))
+			return middleware.InitializeOutput{}, middleware.Metadata{}, err
+		}
+		return next.HandleInitialize(ctx, in)
 	}
-	if err != nil {
-		return aws.Credentials{}, err
-	}
-	return cfg.Credentials.Retrieve(ctx)
+	return stack.Initialize.Add(middleware.InitializeMiddlewareFunc("RejectSharedEndpoint", check), middleware.Before)
 }
 
 // directSSO keeps the access token of a single sign-on away from the endpoint that all services share, which is usually the store's.

@@ -27,6 +27,7 @@ type profile struct {
 
 	isMissing      bool  // AWS_PROFILE names a profile that neither file has
 	isRejected     bool  // the SDK cannot read the profile
+	namesIdentity  bool  // it has one of identityKeys
 	anyHasEndpoint bool  // some section of the configuration file sets an endpoint
 	err            error // why the profile cannot determine the credentials
 	servicesErr    error // why it cannot determine the endpoints
@@ -64,6 +65,7 @@ func loadProfile(ctx context.Context) (profile, error) {
 		add(configFile, p.name)
 	}
 
+	p.namesIdentity = slices.ContainsFunc(identityKeys, func(key string) bool { return hasKey(sections, key) })
 	p.signOn = readSignOn(configFile, sections)
 	p.SharedConfig, err = p.loadShared(ctx)
 	p.isRejected = err != nil
@@ -112,9 +114,6 @@ func parseAWSFile(path string) (*ini.File, error) {
 // takeSimpleCredentials handles a profile that the SDK has rejected, for example because of the AWS CLI's retry_mode = legacy.
 // It reports whether the identity is clear anyway, because the profile has keys, a program, or nothing about credentials.
 func (p *profile) takeSimpleCredentials(sections []*ini.Section) bool {
-	has := func(key string) bool {
-		return slices.ContainsFunc(sections, func(s *ini.Section) bool { return s.Key(key).String() != "" })
-	}
 	for _, s := range sections {
 		keys := aws.Credentials{
 			AccessKeyID:     s.Key("aws_access_key_id").String(),
@@ -123,14 +122,21 @@ func (p *profile) takeSimpleCredentials(sections []*ini.Section) bool {
 		}
 		if keys.HasKeys() {
 			p.Credentials = keys
-			return !has("role_arn")
+			return !hasKey(sections, "role_arn")
 		}
 		p.CredentialProcess = cmp.Or(p.CredentialProcess, s.Key("credential_process").String())
 	}
-	return !slices.ContainsFunc([]string{
-		"aws_access_key_id", "aws_secret_access_key", "role_arn", "source_profile", "credential_source", "web_identity_token_file",
-		"sso_session", "sso_start_url",
-	}, has)
+	return !p.namesIdentity
+}
+
+// identityKeys show that a profile selects an identity. They matter only if the SDK rejects the settings, and so cannot be asked.
+var identityKeys = []string{
+	"aws_access_key_id", "aws_secret_access_key", "role_arn", "source_profile", "credential_source", "web_identity_token_file",
+	"sso_session", "sso_start_url", "login_session",
+}
+
+func hasKey(sections []*ini.Section, key string) bool {
+	return slices.ContainsFunc(sections, func(s *ini.Section) bool { return s.Key(key).String() != "" })
 }
 
 // takeLocation determines the region, the CA bundle and the endpoints. The one section that earlier releases read takes

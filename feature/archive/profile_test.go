@@ -1,7 +1,13 @@
 package archive
 
 import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
 	"crypto/sha1"
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"net/http"
@@ -100,6 +106,45 @@ func TestBucket_Profiles(t *testing.T) {
 		"the same for a role":            {variables: only(fromBase + "credential_process = echo hidden"), failure: "must print a JSON object"},
 		"a program's incomplete output":  {variables: only(`credential_process = echo {"SecretAccessKey":"hidden"}`), failure: "no AccessKeyId"},
 	})
+}
+
+// Cairn does not select the source of 'aws login' itself. It must leave it to the SDK, and never sign as the container's role instead.
+func TestBucket_SourceOfTheSDK(t *testing.T) {
+	m := newAWSMock(t, false)
+	type env = map[string]string
+	cacheWith := func(expiry string) string {
+		dir := t.TempDir()
+		token := `{"accessToken":{"accessKeyId":"of-login","secretAccessKey":"hidden","sessionToken":"hidden","accountId":"1","expiresAt":"` + expiry + `"},` +
+			`"tokenType":"aws_sigv4","refreshToken":"hidden","identityToken":"hidden","clientId":"c","dpopKey":` + fmt.Sprintf("%q", newKeyPEM(t)) + `}`
+		if err := os.WriteFile(filepath.Join(dir, fmt.Sprintf("%x.json", sha256.Sum256([]byte("s")))), []byte(token), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return dir
+	}
+	const cache, login = "AWS_LOGIN_CACHE_DIRECTORY", "[default]\nlogin_session = s\n"
+	common := env{configVariable: fileWith(t, login), cache: cacheWith("2999-01-01T00:00:00Z"), agentVariable: m.URL + "/agent"}
+	m.check(t, common, map[string]awsCase{
+		"beside an agent":          {key: "of-login"},
+		"alone":                    {variables: env{agentVariable: ""}, key: "of-login"},
+		"not logged in":            {variables: env{cache: t.TempDir()}, failure: "the profile default"},
+		"a rejected profile":       {variables: env{configVariable: fileWith(t, login+"retry_mode = legacy\n")}, failure: "the profile default"},
+		"a rejected variable":      {variables: env{"AWS_RETRY_MODE": "legacy"}, failure: "the profile default"},
+		"no refresh at the store":  {variables: env{cache: cacheWith("2001-01-01T00:00:00Z")}, failure: "set AWS_ENDPOINT_URL_SIGNIN"},
+		"a profile with no source": {variables: env{configVariable: fileWith(t, "[default]\nregion = r\n")}, key: "of-agent"},
+	})
+}
+
+func newKeyPEM(t *testing.T) []byte {
+	t.Helper()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	der, err := x509.MarshalECPrivateKey(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der})
 }
 
 // These settings work with release 0.9, although the SDK's default chain rejects them or chooses another identity.

@@ -51,7 +51,11 @@ func readSignOn(configFile *ini.File, sections []*ini.Section) *signOn {
 }
 
 // fromSignOn exchanges the cached token for credentials. It does not refresh the token.
-func (s *settings) fromSignOn(ctx context.Context, client sso.HTTPClient) (aws.Credentials, error) {
+func (s *settings) fromSignOn(ctx context.Context) (aws.Credentials, error) {
+	client, err := s.httpClient()
+	if err != nil {
+		return aws.Credentials{}, err
+	}
 	o := s.profile.signOn
 	region, err := tokenRegion(o.cacheKey)
 	if err != nil {
