@@ -12,15 +12,19 @@ import (
 	"time"
 )
 
+// certificateRetry is the minimum time between attempts to load files that have not changed.
+const certificateRetry = time.Second
+
 // certificate is the TLS certificate presented to clients. Every TLS handshake checks its files and reloads them if
 // they have changed.
 type certificate struct {
 	files  []string // paths of the certificate chain and of the key, which may be equal
 	logger *slog.Logger
 
-	mu    sync.Mutex
-	seen  []os.FileInfo    // guarded by mu; state of the files when they were last read; nil = missing
-	valid *tls.Certificate // guarded by mu; the last certificate that loaded successfully
+	mu      sync.Mutex
+	seen    []os.FileInfo    // guarded by mu; state of the files when they were last read; nil = missing
+	retryAt time.Time        // guarded by mu; when to read unchanged files again; zero if the last load succeeded
+	valid   *tls.Certificate // guarded by mu; the last certificate that loaded successfully
 }
 
 // secureHTTP returns the TLS configuration of the HTTP port, nil without TLS.
@@ -47,18 +51,22 @@ func secureHTTP(c *Config, logger *slog.Logger) (*tls.Config, error) {
 }
 
 // get implements tls.Config.GetCertificate. If the changed files are invalid, perhaps because only one has been
-// replaced so far, it returns the previous certificate.
+// replaced so far, it returns the previous certificate. A failed load is retried, because its cause may be one that
+// sameFile does not notice, such as the mode of a file.
 func (c *certificate) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	defer c.warnLocked()
-	if slices.EqualFunc(c.stat(), c.seen, sameFile) {
+	hasChanged := !slices.EqualFunc(c.stat(), c.seen, sameFile)
+	isRetryDue := !c.retryAt.IsZero() && !time.Now().Before(c.retryAt)
+	if !hasChanged && !isRetryDue {
 		return c.valid, nil
 	}
-	if err := c.readLocked(); err != nil {
-		c.logger.Warn("the new certificate can't be used; the previous one stays in use", "error", err)
-	} else {
+	switch err := c.readLocked(); {
+	case err == nil:
 		c.logger.Info("certificate renewed", "until", c.valid.Leaf.NotAfter)
+	case hasChanged:
+		c.logger.Warn("the new certificate can't be used; the previous one stays in use", "error", err)
 	}
 	return c.valid, nil
 }
@@ -68,8 +76,10 @@ func (c *certificate) readLocked() error {
 	c.seen = c.stat() // before reading, so that a change meanwhile is noticed next time
 	pair, err := tls.LoadX509KeyPair(c.files[0], c.files[1])
 	if err != nil {
+		c.retryAt = time.Now().Add(certificateRetry)
 		return fmt.Errorf("%s with the key in %s: %w", c.files[0], c.files[1], err)
 	}
+	c.retryAt = time.Time{}
 	c.valid = &pair
 	return nil
 }

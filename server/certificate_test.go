@@ -96,6 +96,44 @@ func TestCertificate_Renewed(t *testing.T) {
 	}
 }
 
+// A load that has failed is retried although the files look the same, as they do after a change of their mode or owner. The
+// test changes a key's contents instead, because root can read any file.
+func TestCertificate_RetriesFailedLoad(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		oldCert, oldKey := pair(t, 1)
+		newCert, newKey := pair(t, 2)
+		var said strings.Builder
+		c := defaultConfig()
+		c.TLSCert, c.TLSKey = put(t, filepath.Join(t.TempDir(), "crt"), oldCert), put(t, filepath.Join(t.TempDir(), "key"), oldKey)
+		secure, err := secureHTTP(&c, slog.New(slog.NewTextHandler(&said, nil)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		expectLater := func(want int64) {
+			t.Helper()
+			time.Sleep(certificateRetry)
+			if shown, err := secure.GetCertificate(nil); err != nil || shown.Leaf.SerialNumber.Int64() != want {
+				t.Fatalf("the node does not present certificate %d (%v)", want, err)
+			}
+		}
+
+		put(t, c.TLSCert, newCert)
+		unusable, err := os.Stat(put(t, c.TLSKey, make([]byte, len(newKey))))
+		if err != nil {
+			t.Fatal(err)
+		}
+		expectLater(1)
+		expectLater(1)
+		if err := errors.Join(os.WriteFile(c.TLSKey, newKey, 0o600), os.Chtimes(c.TLSKey, time.Time{}, unusable.ModTime())); err != nil {
+			t.Fatal(err)
+		}
+		expectLater(2)
+		if got := strings.Count(said.String(), "can't be used"); got != 1 {
+			t.Errorf("the node has logged %d warnings, want one for the one change", got)
+		}
+	})
+}
+
 // A node logs a warning when it presents a certificate that has expired.
 func TestCertificate_Expires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
