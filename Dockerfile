@@ -1,4 +1,4 @@
-# The image cairn: two static programs, and nothing else. `docker compose up` builds it, and so does `make image`.
+# The image cairn: two static programs and their licences. `docker compose up` builds it, and so does `make image`.
 # This line also pins the Go of `make dist`.
 FROM golang:1.26.12 AS build
 WORKDIR /src
@@ -8,10 +8,12 @@ ARG VERSION=
 ENV CGO_ENABLED=0 GOFLAGS="-buildvcs=false -trimpath"
 RUN mkdir -p /image/data && \
   go build -ldflags "-s ${VERSION:+-X main.version=$VERSION}" -o /image/cairn ./cmd/cairn && \
-  go build -ldflags "-s ${VERSION:+-X main.version=$VERSION}" -o /image/cairn-node ./cmd/node
+  go build -ldflags "-s ${VERSION:+-X main.version=$VERSION}" -o /image/cairn-node ./cmd/node && \
+  go run ./internal/notices /image/THIRD-PARTY-NOTICES
 
 FROM scratch
 COPY --from=build --chown=65532:65532 /image /
+COPY --from=build /src/LICENSE /
 USER 65532:65532
 VOLUME /data
 ENV CAIRN_DATA=/data/node

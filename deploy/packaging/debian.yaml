@@ -31,6 +31,7 @@ contents:
   - {src: "${WORK}/completions/cairn.zsh", dst: /usr/share/zsh/vendor-completions/_cairn, file_info: {mode: 0644}}
   - {src: "${WORK}/completions/cairn.fish", dst: /usr/share/fish/vendor_completions.d/cairn.fish, file_info: {mode: 0644}}
   - {src: "${SOURCE}/LICENSE", dst: /usr/share/doc/cairn/copyright, file_info: {mode: 0644}}
+  - {src: "${WORK}/THIRD-PARTY-NOTICES", dst: /usr/share/doc/cairn/THIRD-PARTY-NOTICES, file_info: {mode: 0644}}
   - {src: "${WORK}/docs/*", dst: /usr/share/doc/cairn/docs, file_info: {mode: 0644}}
   - {src: "${WORK}/SECURITY.md", dst: /usr/share/doc/cairn/SECURITY.md, file_info: {mode: 0644}}
   - {src: "${WORK}/CHANGELOG.md", dst: /usr/share/doc/cairn/CHANGELOG.md, file_info: {mode: 0644}}

@@ -59,7 +59,7 @@ func (r *release) make(targets []string) (err error) {
 		return err
 	}
 	defer os.RemoveAll(r.work)
-	if err := errors.Join(r.describe(), r.manual()); err != nil {
+	if err := errors.Join(r.describe(), r.manual(), r.notices()); err != nil {
 		return err
 	}
 	for _, target := range targets {
@@ -94,6 +94,24 @@ func (r *release) describe() error {
 		if err := os.WriteFile(filepath.Join(r.work, "completions", "cairn."+shell), text, 0o644); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// noticesFile has the licences of the linked modules.
+const noticesFile = "THIRD-PARTY-NOTICES"
+
+// notices generates noticesFile in r.work.
+func (r *release) notices() error {
+	to, err := filepath.Abs(filepath.Join(r.work, noticesFile))
+	if err != nil {
+		return err
+	}
+	cmd := exec.Command("go", "run", "-trimpath", "./internal/notices", to)
+	cmd.Dir = r.source
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("licence notices: %w\n%s", err, out)
 	}
 	return nil
 }
@@ -133,7 +151,7 @@ func (r *release) target(system, processor string) error {
 		".": filepath.Join(r.work, dir), "README.md": filepath.Join(r.source, "deploy", "packaging", "archive.md"),
 		"docs": filepath.Join(r.work, "docs"), "LICENSE": filepath.Join(r.source, "LICENSE"),
 	}
-	for _, name := range append([]string{chart}, packed...) {
+	for _, name := range append([]string{chart, noticesFile}, packed...) {
 		content[name] = filepath.Join(r.work, name)
 	}
 	if system != "windows" {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"debug/buildinfo"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -44,7 +45,7 @@ func TestRelease(t *testing.T) {
 		t.Errorf("two builds differ, or lack a file:\n%s\n%s", sums[0], sums[1])
 	}
 	archive := output(t, "tar", "-tzf", filepath.Join(r.out, "cairn-v1.2.3-linux-"+runtime.GOARCH+".tar.gz"))
-	for _, want := range []string{"/cairn\n", "/cairn-node\n", "/LICENSE\n", "/man/cairn-serve.1\n", "/completions/cairn.bash\n", "/systemd/cairn-node.service\n", "/docs/deploy.md\n", "/CHANGELOG.md\n", "/deploy/chart/templates/_helpers.tpl\n"} {
+	for _, want := range []string{"/cairn\n", "/cairn-node\n", "/LICENSE\n", "/THIRD-PARTY-NOTICES\n", "/man/cairn-serve.1\n", "/completions/cairn.bash\n", "/systemd/cairn-node.service\n", "/docs/deploy.md\n", "/CHANGELOG.md\n", "/deploy/chart/templates/_helpers.tpl\n"} {
 		if !strings.Contains(archive, want) {
 			t.Errorf("the archive lacks %s", want)
 		}
@@ -59,12 +60,32 @@ func TestRelease(t *testing.T) {
 	}
 	checkSettings(t, filepath.Join(r.out, "cairn_1.2.3_"+runtime.GOARCH+".deb"), root)
 	output(t, "diff", "-r", filepath.Join(r.source, chart), filepath.Join(root, "usr/share/doc/cairn", chart))
+	checkNotices(t, root)
 	checkNeedrestart(t, filepath.Join(root, "etc/needrestart/conf.d/cairn.conf"))
 	for _, dir := range []string{".", "docs", "deploy", "clients/python", "clients/typescript"} {
 		checkLinks(t, filepath.Join(root, "usr/share/doc/cairn", dir))
 	}
 	checkUnit(t, root, "cairn-node.service", "cairn-node")
 	checkUnit(t, root, "cairn-push@.service", "cairn")
+}
+
+// checkNotices checks that the package has a notice for each module that its programs record as linked.
+func checkNotices(t *testing.T, root string) {
+	notices, err := os.ReadFile(filepath.Join(root, "usr/share/doc/cairn", noticesFile))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, program := range []string{"cairn", "cairn-node"} {
+		info, err := buildinfo.ReadFile(filepath.Join(root, "usr/bin", program))
+		if err != nil || len(info.Deps) == 0 {
+			t.Fatalf("%s records no modules: %v", program, err)
+		}
+		for _, module := range info.Deps {
+			if !bytes.Contains(notices, []byte(" "+module.Path+"@"+module.Version+": ")) {
+				t.Errorf("%s links %s, for which the package has no notice", program, module.Path)
+			}
+		}
+	}
 }
 
 // checkSettings checks that the package provides initial settings and preserves an operator's. node.env must not be a
