@@ -4,12 +4,22 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 
 	"github.com/hashicorp/raft"
 
 	"cairn/cluster/membership"
 	"cairn/cluster/wire"
 )
+
+// ServerIDs returns the sorted server IDs of all members. Unlike Status, it does not block.
+func (n *Node) ServerIDs() (ids []string) {
+	for _, s := range membership.Servers(n.raft) {
+		ids = append(ids, string(s.ID))
+	}
+	slices.Sort(ids)
+	return ids
+}
 
 // OtherServers returns the other members that this node may dial. Unlike Peers, it includes those that do not gossip,
 // such as a damaged node that waits for a repair.

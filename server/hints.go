@@ -135,6 +135,7 @@ var hints = map[string]string{
 	"cannot remove erased payloads from the archive; retrying":                   mayNotDelete,
 	"cannot remove deleted data from the archive; retrying":                      mayNotDelete,
 	"cannot archive the snapshot state, so a restore will take longer; retrying": "no event is at risk; if the error names a damaged file, run 'cairn check' on this node",
+	"an erased payload has returned to the archive, and is removed again":        "find out what has stored the file, such as a gateway that delays uploads, or a tool that restores old versions",
 	"the archive lacks what another node has stored":                             "give all nodes the same -archive: a bucket, or a directory that is mounted on all",
 	"a backup could not be noted in the log":                                     "the backup is complete anyway",
 	"cannot remove erased payloads from the archives of earlier logs; retrying":  mayNotDelete + "; if another cluster still uses such a log, repeat the erasure there",

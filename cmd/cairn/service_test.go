@@ -2,10 +2,15 @@ package main
 
 import (
 	"bytes"
+	"io"
 	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -54,6 +59,65 @@ func TestRestore_UsesServiceSettings(t *testing.T) {
 	}
 	if os.Getenv("AWS_REGION") != "moon" || os.Getenv("AWS_ACCESS_KEY_ID") != "of the shell" {
 		t.Errorf("region %q, key %q", os.Getenv("AWS_REGION"), os.Getenv("AWS_ACCESS_KEY_ID"))
+	}
+}
+
+// On a node, each command that is given the service's archive uses the service's endpoint and keys. The shell's own endpoint is
+// on loopback too, so that no request leaves the machine if that fails.
+func TestArchiveCommands_UseServiceStore(t *testing.T) {
+	const log = "/0190a5b6-7c00-7000-8000-0000000000b2"
+	var mu sync.Mutex
+	var requests []string // guarded by mu
+	store := func(name string) string {
+		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			_, credential, _ := strings.Cut(r.Header.Get("Authorization"), "Credential=")
+			key, _, _ := strings.Cut(credential, "/")
+			mu.Lock()
+			defer mu.Unlock()
+			requests = append(requests, name+" with key "+key)
+			if r.URL.Query().Has("list-type") {
+				_, _ = io.WriteString(w, "<ListBucketResult></ListBucketResult>")
+				return
+			}
+			w.WriteHeader(http.StatusNotFound)
+			_, _ = io.WriteString(w, "<Error><Code>NoSuchKey</Code></Error>")
+		}))
+		t.Cleanup(s.Close)
+		return s.URL
+	}
+	settings := filepath.Join(t.TempDir(), "node.env")
+	lines := "CAIRN_ID=db1\nCAIRN_DATA=" + t.TempDir() + "\nCAIRN_ARCHIVE=s3://backups/cairn/\nAWS_ENDPOINT_URL_S3=" + store("service") + "\nAWS_ACCESS_KEY_ID=k\nAWS_SECRET_ACCESS_KEY=s\n"
+	if err := os.WriteFile(settings, []byte(lines), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for name, value := range map[string]string{
+		"AWS_ENDPOINT_URL": store("shell"), "AWS_REGION": "test", "AWS_EC2_METADATA_DISABLED": "true", "AWS_CONFIG_FILE": os.DevNull,
+		"AWS_SHARED_CREDENTIALS_FILE": os.DevNull, "XDG_CONFIG_HOME": t.TempDir(),
+	} {
+		t.Setenv(name, value)
+	}
+	without(t, "AWS_PROFILE", "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_FULL_URI",
+		"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")
+
+	for command, want := range map[string]string{
+		"check s3://backups/cairn":                         "service with key k",
+		"verify s3://backups/cairn" + log:                  "service with key k",
+		"restore s3://backups/cairn --data " + t.TempDir(): "service with key k",
+		"cluster adopt-archive s3://backups/cairn" + log:   "service with key k",
+		"check s3://backups/cairn-of-another":              "shell with key ",
+	} {
+		without(t, "CAIRN_ID", "CAIRN_DATA", "CAIRN_ARCHIVE", "AWS_ENDPOINT_URL_S3", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
+		err := execute(t.Context(), &cli.App{SettingsFile: settings}, strings.Fields(command), strings.NewReader(""), io.Discard, io.Discard)
+		mu.Lock()
+		got := slices.Compact(requests)
+		requests = nil
+		mu.Unlock()
+		if !slices.Equal(got, []string{want}) {
+			t.Errorf("%s has sent requests to %q (%v), want %q", command, got, err, want)
+		}
+		if os.Getenv("CAIRN_ID") != "" {
+			t.Errorf("%s has taken the name of the service's node", command)
+		}
 	}
 }
 

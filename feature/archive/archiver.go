@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -79,6 +80,15 @@ type Archiver struct {
 	// the claim stored under the ID Server, or zero if there is none.
 	CheckCopy func(Claim) error
 	Server    string
+	// Run identifies this process in the archive's record of uploaders (see uploaders.go). It is empty for a store whose
+	// writes end with the process, which needs no such record.
+	Run string
+	// Swept returns the position up to which this node has completed all erasures, in its own files and in the archive.
+	// Erased returns the events that the erasures up to a position have erased. Both are nil if there are none.
+	Swept  func() uint64
+	Erased func(through uint64) []uint64
+
+	registration registration
 
 	// otherDir is this log's directory if another cluster has taken over the one named after the log ID, and nil
 	// otherwise. It is written under mu.
@@ -89,8 +99,9 @@ type Archiver struct {
 	sending    atomic.Int64 // number of uploads in progress
 	refusing   atomic.Bool  // set by StopUploads
 
-	slow sleep.Mutex     // held by the methods that transfer large files; acquired before mu
-	sums map[File]string // caches the MD5 of downloaded files during an erasure
+	slow     sleep.Mutex     // held by the methods that transfer large files; acquired before mu
+	sums     map[File]string // caches the MD5 of downloaded files during an erasure
+	unpurged map[string]bool // full names of the files in which an audit found erased payloads, until their old versions are deleted
 
 	mu       sleep.Mutex
 	reads    int             // counts calls of read, so that aside can detect a reload
@@ -359,6 +370,12 @@ func (a *Archiver) sendTo(ctx context.Context, name string, data Contents, fresh
 	if a.refusing.Load() {
 		return fmt.Errorf("store %s: the node is restarting", a.Store.String(name))
 	}
+	mayHavePayloads := strings.Count(name, "/") > 1 // events and rows are in subdirectories of a log's directory
+	if mayHavePayloads {
+		if err := a.register(ctx); err != nil {
+			return err
+		}
+	}
 	err := a.Store.Put(ctx, name, data, fresh)
 	if errors.Is(err, ErrUnknown) {
 		a.unanswered.Store(name, time.Now())
@@ -402,6 +419,7 @@ func (a *Archiver) discard(ctx context.Context, name string) {
 // log.
 func (a *Archiver) read(ctx context.Context) error {
 	a.reads++
+	a.registration.doubted.Store(true) // the store may have lost the record, or another node may have dismissed it
 	log := a.Log.LogID()
 	m, err := a.readMark(ctx)
 	if err == nil && m.Format != Format {

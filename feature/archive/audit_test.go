@@ -2,7 +2,10 @@ package archive_test
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -123,4 +126,56 @@ func TestArchiver_BorrowsNoWipedFiles(t *testing.T) {
 	if backlog.Done || archivetest.ReadDir(t, store, restoredID, own) != own.Last() {
 		t.Errorf("nothing is borrowed, or the archive is too short: %+v", backlog)
 	}
+}
+
+// A late upload brings back the very files that an audit has accepted before an erasure. The next audit replaces them, and
+// retries until their old versions are gone too.
+func TestArchiver_AuditRemovesErasedPayloads(t *testing.T) {
+	n, store := archivetest.New(t), &locking{remote: newRemote(t)}
+	n.Add(1, 1, "secret")
+	n.Add(99, 1, "a")
+	n.Add(1, 1, "secret")
+	a := newArchiver(n, store)
+	swept := uint64(0)
+	a.Swept = func() uint64 { return swept }
+	a.Erased = func(through uint64) []uint64 { return map[uint64][]uint64{102: {1, 101}}[through] }
+	a.Removed = func(position uint64) bool { return position == 1 || position == 101 }
+	upload(t, a)
+	later := time.Now().Add(time.Hour)
+	must(t, a.Audit(t.Context(), later))
+	early := contents(t, store.remote)
+
+	remove(t, n, 1, 101)
+	must(t, a.Remove(t.Context(), archivetest.Erasure([]uint64{1, 101}, 102)))
+	swept = 102
+	for name, data := range early {
+		must(t, store.Put(t.Context(), name, strings.NewReader(data), false))
+	}
+	if !hasText(t, store.remote, "secret") {
+		t.Fatal("the payloads have not returned")
+	}
+
+	store.locked = true
+	for range 2 {
+		if err := a.Audit(t.Context(), later); !errors.Is(err, archive.ErrUnerased) || hasText(t, store.remote, "secret") {
+			t.Fatalf("the audit returned %v, want it to replace the files and report their old versions", err)
+		}
+	}
+	store.locked = false
+	if must(t, a.Audit(t.Context(), later)); !audit(t, a) {
+		t.Error("the archive is not complete afterwards")
+	}
+}
+
+// locking is a store that may keep old versions of files.
+type locking struct {
+	*remote
+	locked bool
+}
+
+func (s *locking) Purge(context.Context, string, func(string) bool) error {
+	if s.locked {
+		return &archive.LockedError{}
+	}
+	return nil
 }

@@ -15,7 +15,8 @@ import (
 )
 
 // A log is live from its start until it is replaced by a related log that started after its last event or heartbeat.
-// Logs that ran concurrently do not replace each other: one is a copy, and only the operator knows which.
+// Logs that ran concurrently do not replace each other: one is a copy, and only the operator knows which. The operator
+// says so by adopting a log, which then replaces the earlier logs that have been silent since.
 //
 //	A  ----------|                  A was lost, and B was restored from it. B replaces A.
 //	B              |-------------   C was restored from B while B kept running. Only B is live before C starts; afterwards both are.
@@ -54,13 +55,21 @@ func (l *Summary) before(other *Summary) bool {
 	return l.Log != other.Log && !l.continues(other) && l.Began.Before(other.Began)
 }
 
-// follows reports whether l is related to other and started after other's last event or heartbeat.
+// follows reports whether l is related to other and started or was adopted after other's last event or heartbeat.
 func (l *Summary) follows(other *Summary) bool {
-	otherHadStopped := !l.Began.IsZero() && !other.Alive.After(l.Began)
-	return related(l, other) && other.before(l) && otherHadStopped
+	stoppedBeforeStart := !l.Began.IsZero() && !other.Alive.After(l.Began)
+	stoppedBeforeAdoption := false
+	if l.adoption != nil {
+		alive, isListed := l.adoption.Stopped[other.Name]
+		stoppedBeforeAdoption = isListed && !other.Alive.After(alive)
+	}
+	return related(l, other) && other.before(l) && (stoppedBeforeStart || stoppedBeforeAdoption)
 }
 
-// original returns a log of which l may be a copy, or nil if all earlier logs had stopped when l started.
+// silentAt returns the time from which l counts as stopped, because it has missed two heartbeats.
+func (l *Summary) silentAt() time.Time { return l.Alive.Add(2 * l.beat.Every) }
+
+// original returns a log of which l may be a copy, or nil if l follows all earlier logs.
 func (s *Survey) original(l *Summary) *Summary {
 	for _, other := range s.earlier(l) {
 		if !l.follows(other) {
@@ -71,14 +80,14 @@ func (s *Survey) original(l *Summary) *Summary {
 }
 
 // replaces reports whether a restore may treat l as the sole successor of other. If l lacks some of other's events,
-// other's heartbeats must have stopped well before l started. Otherwise l could be a copy that started between two
-// heartbeats.
+// and was not adopted, other's heartbeats must have stopped well before l started. Otherwise l could be a copy that
+// started between two heartbeats.
 func (s *Survey) replaces(l, other *Summary) bool {
 	if !l.follows(other) {
 		return false
 	}
-	stopped := other.beat.Every > 0 && l.Began.Sub(other.Alive) > 2*other.beat.Every
-	return stopped || s.Common(l, other) >= other.Stored
+	stopped := other.beat.Every > 0 && l.Began.After(other.silentAt())
+	return l.adoption != nil || stopped || s.Common(l, other) >= other.Stored
 }
 
 // covers reports whether l makes other redundant: one is a manual backup and the other an archive of the same log, and
@@ -307,22 +316,27 @@ func (a *Archiver) Doubt(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	own := event.History{Log: a.Log.LogID(), Ancestors: a.Log.Ancestors()}
 	var others []string
+	adopt := ""
 	for _, l := range s.live(s.distinct(), time.Time{}) {
 		if l.Name != a.dir() {
 			others = append(others, l.Place)
+		}
+		if (&Summary{History: own}).continues(l) {
+			adopt = "If this cluster has replaced that log's, stop the old one and run " + a.adoptCommand() + ". "
 		}
 	}
 	if len(others) == 0 {
 		return "", nil
 	}
-	return fmt.Sprintf("the archive has another log that may be mistaken for this cluster's, %s: a restore of this one needs '--log %s'. "+
+	return fmt.Sprintf("the archive has another log that may be mistaken for this cluster's, %s: a restore of this one needs '--log %s'. %s"+
 		"Keep the other log's files: they may be the only copy of acknowledged events, such as those after a restore point, and this log may borrow segments from them. "+
-		"If a copy of the cluster writes them, give it a different -archive", strings.Join(others, " and "), a.dir()), nil
+		"If a copy of the cluster writes them, give it a different -archive", strings.Join(others, " and "), a.dir(), adopt), nil
 }
 
-// Neighbours returns a fingerprint that changes when another log appears in the store or writes a heartbeat. It is
-// cheaper than Doubt.
+// Neighbours returns a fingerprint that changes when another log appears in the store or writes a heartbeat, and when
+// this log is adopted. It is "" if there is no other log, and cheaper than Doubt.
 func (a *Archiver) Neighbours(ctx context.Context) (string, error) {
 	files, err := a.Store.List(ctx, "")
 	if err != nil {
@@ -345,5 +359,9 @@ func (a *Archiver) Neighbours(ctx context.Context) (string, error) {
 			return text.String(), err
 		}
 	}
-	return text.String(), nil
+	if text.Len() == 0 {
+		return "", nil
+	}
+	adopted, err := readOptional(ctx, a.Store, a.dir()+"/"+adoptedFile)
+	return text.String() + string(adopted), err
 }

@@ -7,7 +7,8 @@
 //	LOG/recent/<first>-<last>.seg    "recent files": excerpts of the active segment (eventlog.Log.Excerpt)
 //	LOG/tree-head                    a signed tree head, which covers all but the newest events
 //	LOG/heartbeat                    when the cluster was last alive, and the archived position at that time (heartbeat.go)
-//	LOG/claim-<server>, LOG/adopted  keep copies of the cluster from modifying the archive (claim.go)
+//	LOG/claim-<server>, LOG/adopted  keep copies of the cluster from modifying the archive (claim.go, adopt.go)
+//	LOG/uploaders/<server>.<run>     the processes whose uploads may still take effect, even if they are dead (uploaders.go)
 //	LOG/borrowed                     where to find segments that predate a restore, until they are uploaded here (old.go)
 //	LOG/state/                       the state files of a snapshot, which speed up a restore (state.go)
 //

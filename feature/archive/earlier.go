@@ -37,7 +37,7 @@ var errLater = fmt.Errorf("a log that was restored later has these events, and p
 // contain every event that this log has erased. r.Through is the newest erasure, and is recorded in each archive on
 // completion. restoredAt is when this log was restored or recovered.
 //
-// Earlier logs are modified only after Adopt, and their events only if they had stopped when this log began. Events of
+// Earlier logs are modified only after Adopt, and their events only if they have been silent since. Events of
 // later logs are never modified, but the result reports whether they still have the payloads.
 func (a *Archiver) EraseEarlier(ctx context.Context, r Removal, restoredAt time.Time) ([]Earlier, error) {
 	a.slow.Lock()
@@ -61,20 +61,22 @@ func (a *Archiver) EraseEarlier(ctx context.Context, r Removal, restoredAt time.
 	if err != nil {
 		return nil, err
 	}
-	adopted, err := readOptional(ctx, a.Store, dir+"/"+adoptedFile)
-	if err != nil {
+	if own.adoption, err = readAdoption(ctx, a.Store, dir); err != nil {
 		return nil, err
-	}
-	var unconfirmed error
-	if len(adopted) == 0 {
-		unconfirmed = a.notAdopted()
 	}
 
 	// A hold is the reason why another archive's events must not be modified, or nil if they may be.
 	earlier := survey.earlier(own)
-	holdEarlier := unconfirmed
+	var holdEarlier error
+	if own.adoption == nil {
+		holdEarlier = a.notAdopted()
+	}
 	if original := survey.original(own); original != nil {
-		holdEarlier = errors.Join(fmt.Errorf("%s: %w", original.Place, ErrInUse), unconfirmed)
+		inUse := fmt.Errorf("%s: %w", original.Place, ErrInUse)
+		if own.adoption != nil && original.Log != own.Log {
+			inUse = fmt.Errorf("%w. If that cluster has stopped for good, run %s again", inUse, a.adoptCommand())
+		}
+		holdEarlier = errors.Join(inUse, holdEarlier)
 	}
 	var found []Earlier
 	for _, other := range survey.relatives(own) {
@@ -86,7 +88,7 @@ func (a *Archiver) EraseEarlier(ctx context.Context, r Removal, restoredAt time.
 			}
 			hold = errLater
 		}
-		result.Last, result.Err = a.eraseOther(ctx, other.archived, result.Common, r, hold)
+		result.Last, result.Err = a.eraseOther(ctx, other, result.Common, r, hold, restoredAt)
 		if other.Log == own.Log {
 			result.Common, err = a.common(ctx, other.archived.dir, other.Position)
 			result.Err = errors.Join(result.Err, err)
@@ -99,12 +101,14 @@ func (a *Archiver) EraseEarlier(ctx context.Context, r Removal, restoredAt time.
 // eraseOther removes payloads from another archive, unless its BACKUP file records that as done, and returns that
 // archive's last position. shared is the last position that both logs have in common. If hold is not nil, eraseOther
 // modifies no events, and returns hold if payloads remain.
-func (a *Archiver) eraseOther(ctx context.Context, other archived, shared uint64, r Removal, hold error) (last uint64, err error) {
+func (a *Archiver) eraseOther(ctx context.Context, log *Summary, shared uint64, r Removal, hold error, restoredAt time.Time) (last uint64, err error) {
+	other := log.archived
 	ownLog := a.Log.LogID()
 	listed, err := list(ctx, a.Store, other.dir)
 	if err != nil || other.Erased[ownLog] >= r.Through {
 		return listed.last, err
 	}
+	begun := time.Now() // the sweep may miss uploads that take effect after this
 	inUse := hold != nil
 	s := newSweep(a.Store, other.dir, r.Events, allRows)
 	if inUse { // keep the other log's state while its segments still have the payloads, which wipe reports
@@ -131,11 +135,31 @@ func (a *Archiver) eraseOther(ctx context.Context, other archived, shared uint64
 	if err := s.purge(ctx); err != nil {
 		return listed.last, err
 	}
+	if err := a.checkNoLateUpload(ctx, log, restoredAt, begun); err != nil {
+		return listed.last, err
+	}
 	if other.Erased == nil {
 		other.Erased = map[string]uint64{}
 	}
 	other.Erased[ownLog] = r.Through
 	return listed.last, a.putMark(ctx, other.dir, other.mark)
+}
+
+// checkNoLateUpload returns a *LateError if a crashed node of the replaced log may have an upload that takes effect after begun.
+func (a *Archiver) checkNoLateUpload(ctx context.Context, replaced *Summary, restoredAt, begun time.Time) error {
+	ended := replaced.silentAt()
+	if restoredAt.After(ended) { // the node may have run on without reaching the archive
+		ended = restoredAt
+	}
+	until := a.LastArrival(ended)
+	if begun.After(until) {
+		return nil
+	}
+	crashed, err := uploaders(ctx, a.Store, replaced.archived.dir)
+	if err != nil || len(crashed) == 0 {
+		return err
+	}
+	return &LateError{Upload: "an upload of the old cluster, which did not shut down cleanly,", Until: until}
 }
 
 // wipe rewrites f without the erased payloads, if it has any. If hold is not nil, wipe returns hold instead of

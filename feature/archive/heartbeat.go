@@ -30,6 +30,8 @@ type heartbeat struct {
 	// Complete is the recovery point: all events acknowledged before it are at or below Position. It may be long before
 	// Time, because a node without a quorum is alive but does not know what other nodes have acknowledged.
 	Complete time.Time `json:"complete,omitzero"`
+	// Swept is the position up to which the uploader had completed all erasures, so no file should have their payloads.
+	Swept uint64 `json:"swept,omitzero"`
 }
 
 // Beat writes a heartbeat, which records that the cluster is alive and that the next heartbeat is due after every.
@@ -53,6 +55,7 @@ func (a *Archiver) Beat(ctx context.Context, every time.Duration, began, complet
 		Every:    every,
 		Position: a.last,
 		Began:    began.UTC(),
+		Swept:    a.swept(),
 	}
 	h.Complete = complete.UTC()
 	if complete.IsZero() {

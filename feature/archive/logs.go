@@ -46,6 +46,7 @@ type Summary struct {
 
 	archived  archived
 	beat      heartbeat // the last heartbeat, or zero
+	adoption  *adoption // nil unless an operator has adopted the log; read only if the store has other logs
 	inherited uint64    // last position before the log was restored or recovered
 }
 
@@ -163,6 +164,10 @@ func summarize(ctx context.Context, store Store, a archived, hasNeighbours bool)
 	needsBeginning := hasNeighbours || len(l.Ancestors) > 0
 	if err == nil && needsBeginning && l.Began.IsZero() {
 		err = l.findBeginning(ctx, store)
+	}
+
+	if err == nil && hasNeighbours && !l.ByHand {
+		l.adoption, err = readAdoption(ctx, store, a.dir)
 	}
 
 	l.Alive = l.Time

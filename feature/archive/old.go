@@ -223,7 +223,7 @@ func (a *Archiver) unwiped(ctx context.Context, ancestor event.Ancestor, listed 
 			return 0, errUnread
 		}
 
-		err := a.lookAt(ctx, f, p)
+		err := a.lookAt(ctx, f, p, nil /* erased */)
 		if errors.Is(err, ErrCold) {
 			return i, nil
 		}

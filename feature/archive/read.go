@@ -100,6 +100,7 @@ type Dir struct {
 	Finished []uint64 // first position of each sealed segment
 	Sealed   uint64   // last position in the sealed segments
 	Last     uint64   // highest position according to the file names, the tree head and the heartbeat
+	Swept    uint64   // the erasures up to this position were complete at the last heartbeat
 	// Mixed indicates that some segments are borrowed from an ancestor whose files are encoded differently. The events
 	// form one log, but the files cannot be combined as they are.
 	Mixed bool
@@ -158,6 +159,9 @@ func open(ctx context.Context, store Store, dir string) (*Dir, error) {
 	d.Log = mark.Log
 	d.Sealed = listed.sealed
 	d.Last = max(listed.last, claims.position(mark.Log))
+	if claims.beat.Log == mark.Log {
+		d.Swept = claims.beat.Swept
+	}
 	d.Mixed = listed.rewritten
 	d.Ancestors = mark.Ancestors
 	for _, p := range listed.finished {

@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"cmp"
 	"context"
 	"crypto/md5"
 	"encoding/hex"
@@ -9,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"strings"
 	"time"
 
@@ -73,12 +73,15 @@ func (a *Archiver) Remove(ctx context.Context, r Removal) error {
 		return err
 	}
 
+	// A late upload may bring back the very file that an audit has accepted before the erasure.
+	maps.DeleteFunc(a.looks, func(name string, _ look) bool { return s.mayHave(name) })
+
 	if err := s.purge(ctx); err != nil {
 		return err
 	}
 	last := a.lastArrival(s, begun)
 	if last.After(begun) {
-		return fmt.Errorf("an upload that was cut off may still arrive within %s", max(0, time.Until(last)).Round(time.Second))
+		return &LateError{Upload: "an upload that was cut off", Until: last}
 	}
 	a.sums = nil
 	return nil
@@ -88,10 +91,10 @@ func (a *Archiver) Remove(ctx context.Context, r Removal) error {
 // removes. It forgets uploads that expire by the time after.
 func (a *Archiver) lastArrival(s *sweep, after time.Time) (last time.Time) {
 	if !a.CutOff.IsZero() {
-		last = a.CutOff.Add(cmp.Or(a.Late, late))
+		last = a.LastArrival(a.CutOff)
 	}
 	a.unanswered.Range(func(name, ended any) bool {
-		until := ended.(time.Time).Add(cmp.Or(a.Late, late))
+		until := a.LastArrival(ended.(time.Time))
 		switch {
 		case !until.After(after):
 			a.unanswered.CompareAndDelete(name, ended)
@@ -113,7 +116,7 @@ func (a *Archiver) LastCutOff() time.Time {
 		}
 		return true
 	})
-	if time.Since(last) > cmp.Or(a.Late, late) {
+	if time.Now().After(a.LastArrival(last)) {
 		return time.Time{}
 	}
 	return last
@@ -139,8 +142,7 @@ func (s *sweep) affected(name string) (p part, affected bool) {
 	if p.finished {
 		p, known = s.finished[p.name()]
 	}
-	next, hasNext := s.events.Next(p.first)
-	return p, known && hasNext && next <= p.last
+	return p, known && p.hasAny(s.events)
 }
 
 // mayHave reports whether a file may contain a payload to remove, or projection rows derived from one.

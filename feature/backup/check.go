@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strings"
 
 	"cairn/event"
 	"cairn/feature/archive"
@@ -86,7 +87,28 @@ func Check(ctx context.Context, o RestoreOptions) (*Checked, error) {
 	c.Restorable = r.restorePosition
 	c.RestorableTime = event.FormatTime(r.lastTime)
 	c.StateUnused = r.stateUnused
-	return c, nil
+	return c, c.findUnerased(r)
+}
+
+// findUnerased adds a finding for each file of an archive that has a payload although its erasure was complete. A restore hides
+// such a payload, so the trial does not notice it.
+func (c *Checked) findUnerased(r *restore) error {
+	from, archived := r.FromFS.(*archive.Dir)
+	if !archived || from.Swept == 0 || len(c.Findings) > 0 { // damage may hide erasures
+		return nil
+	}
+	found, err := from.FindUnerased(r.ownErasures.PositionsThrough(from.Swept), r.wiped)
+	for _, u := range found {
+		c.add(Finding{File: u.File, Offset: u.Offset, What: fmt.Sprintf("%s %d", hasErasedPayload, u.Position)})
+	}
+	return err
+}
+
+const hasErasedPayload = "it has the payload of the erased event at position"
+
+// HasErasedPayloads reports whether the findings concern payloads that should be gone. There are then no others.
+func (c *Checked) HasErasedPayloads() bool {
+	return len(c.Findings) > 0 && strings.HasPrefix(c.Findings[0].What, hasErasedPayload)
 }
 
 // Files returns the paths of the corrupt files. It omits findings about missing files or the backup as a whole.

@@ -153,6 +153,7 @@ func (r *restore) begin(images *snapshot.Images, index uint64) (uint64, error) {
 	}
 	m.End()
 	r.tokens = len(m.Access().Callers()) > 0
+	r.ownErasures = m.Erasures()
 	permittedPosition, _ := m.Erasures().LastPermit()
 	switch {
 	case m.Erasures().NewestPosition() > permittedPosition: // an erasure is unfinished, so projections may still need payloads that the files lack

@@ -124,10 +124,12 @@ func (remover *Remover) ErasureStatus(ctx context.Context, id string, localOnly 
 		return erasure, err
 	}
 
-	erasure.Nodes = []api.ErasureNode{remover.Eraser.LocalProgress(erasure.Position)}
+	// This node reports last, so that its archive accounts for every server that was no longer there to be asked.
+	var peers []api.ErasureNode
 	if !localOnly {
-		erasure.Nodes = append(erasure.Nodes, remover.Eraser.PeerProgress(ctx, erasure.ID)...)
+		peers = remover.Eraser.PeerProgress(ctx, erasure.ID)
 	}
+	erasure.Nodes = append([]api.ErasureNode{remover.Eraser.LocalProgress(erasure.Position)}, peers...)
 	erasure.Gone = !slices.ContainsFunc(erasure.Nodes, func(n api.ErasureNode) bool { return !n.Gone || !isWipedFromArchives(n.Archive) })
 	if !localOnly {
 		text := attestationText(remover.Reads.LogID(), &erasure, time.Unix(0, remover.Now()))

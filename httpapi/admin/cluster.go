@@ -172,11 +172,16 @@ func statusOf(s cluster.Status) api.Cluster {
 
 // archiveOf returns the archive's status, or nil if no node has an archive. Only the progress of a live node that is
 // currently archiving counts, because the other nodes would not notice if the archive had lost data since their last
-// upload. A standby may have a separate archive, so its progress counts only if no other node has one.
+// upload. While that node fails, however, the last point that a failing node knows is the best there is.
+//
+// A standby may have a separate archive, so its progress counts only if no other node has one.
 func archiveOf(s *cluster.Status) *api.Archive {
 	var newest *api.Archive
 	var notices []string
 	votersArchive := slices.ContainsFunc(s.Members, func(m membership.Member) bool { return m.Archive != nil && !m.Standby })
+	isOutage := !slices.ContainsFunc(s.Members, func(m membership.Member) bool {
+		return m.Alive && m.Archive != nil && m.Archive.Active && m.Archive.Failure == ""
+	})
 	for _, m := range s.Members {
 		if m.Archive == nil {
 			continue
@@ -186,7 +191,8 @@ func archiveOf(s *cluster.Status) *api.Archive {
 			notices = append(notices, notice)
 		}
 		a := api.Archive{Node: nodeid.Of(m.ID)}
-		if m.Alive && m.Archive.Active && m.Archive.Moment > 0 {
+		counts := m.Archive.Active || isOutage && m.Archive.Failure != ""
+		if m.Alive && counts && m.Archive.Moment > 0 {
 			a.Position = m.Archive.Position
 			a.Restorable = time.Unix(0, m.Archive.Moment).UTC()
 		}

@@ -19,11 +19,22 @@ func NewAdoptArchive(a *cli.App) *cobra.Command {
 		Short: "Confirm that a restored or copied cluster has replaced the original",
 		Long: `Allow a restored or recovered cluster to erase data in the archives of earlier logs, and
 nodes that run from copied data directories to upload. Stop the original first, and never run
-this for a test copy. The command writes to the archive directory of the cluster's current log.`,
+this for a test copy. The command writes to the archive directory of the cluster's current log.
+
+The adopted log replaces the earlier ones, so that a check or a restore needs no --log. If an
+earlier log was still running after the restore, the command waits up to two minutes to confirm
+that it has stopped. On a node, run it with sudo to use the service's credentials.`,
 		Example: `  cairn cluster adopt-archive /mnt/archive/0190a5b6-7c00-7000-8000-0000000000b2`,
 		Args:    cli.ExactArgs(1, "the archive directory of a log"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := useServiceStore(a, args[0]); err != nil {
+				return err
+			}
 			written, err := archive.AdoptPlace(cmd.Context(), args[0])
+			if running, ok := errors.AsType[*archive.RunningError](err); ok {
+				fmt.Fprintf(a.Stderr, "cairn: warning: %s\n", words.Printable(running.Error()))
+				err = nil
+			}
 			if own := cli.ChownFunc(args[0]); own != nil && !archive.IsBucket(args[0]) { // the nodes must be able to read root's files
 				for _, path := range written {
 					err = errors.Join(err, own(path))
@@ -42,6 +53,6 @@ func adoptNote(place, log string) string {
 	if place == "" {
 		return ""
 	}
-	return fmt.Sprintf("once the new cluster has replaced the old one, run 'cairn cluster adopt-archive %s', so that erasures reach the old log\n",
-		words.Printable(words.ShellQuote(strings.TrimRight(place, "/")+"/"+log)))
+	return fmt.Sprintf("once the new cluster has replaced the old one, run '%scairn cluster adopt-archive %s', so that erasures reach the old log\n",
+		sudo(), words.Printable(words.ShellQuote(strings.TrimRight(place, "/")+"/"+log)))
 }

@@ -132,6 +132,9 @@ func printFindings(a *cli.App, findings []offline.Finding) error {
 
 // rehearse runs a trial restore, in a temporary directory, of a log in the backup or archive at place.
 func rehearse(ctx context.Context, a *cli.App, o *backup.RestoreOptions, place, log string) (*backup.Checked, error) {
+	if err := useServiceStore(a, place); err != nil {
+		return nil, err
+	}
 	if err := o.Find(ctx, place, log); err != nil {
 		return nil, printLogs(a, err)
 	}
@@ -199,7 +202,9 @@ func checkBackup(ctx context.Context, a *cli.App, dir, log string) error {
 	if _, archived := o.FromFS.(*archive.Dir); archived {
 		// Never advise deleting files: after a disk rollback, the archive holds the only copy of the lost events.
 		do = "nodes with -archive store missing files again within ten minutes"
-		if files := c.Files(); len(files) > 0 {
+		if c.HasErasedPayloads() {
+			do = "nodes with -archive replace these files when they next audit them. A restore does not bring the payloads back"
+		} else if files := c.Files(); len(files) > 0 {
 			do = "and 'cairn cluster status' does not report another history, move these files elsewhere (erasures do not reach them there): nodes with -archive store them again within ten minutes"
 			for _, file := range files {
 				do += "\n  " + words.Printable(file)

@@ -94,6 +94,9 @@ func runRecover(a *cli.App, cmd *cobra.Command, f *recoverFlags) error {
 	if f.service, err = asService(a, f.dir); err != nil {
 		return err
 	}
+	if err := useServiceStore(a, f.archive); err != nil {
+		return err
+	}
 	var secret []byte
 	if file := cmp.Or(f.secretFile, os.Getenv("CAIRN_SECRET_FILE")); file != "" {
 		if secret, err = wire.ReadSecret(file); err != nil {

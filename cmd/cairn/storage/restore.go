@@ -59,8 +59,8 @@ takes several times as long. A long restore prints a time estimate first. If it 
 interrupted, run the same command again: files that were copied unchanged are reused.
 
 For the systemd service's data directory, the node name, archive and credentials are read from
-/etc/cairn/node.env, so BACKUP can be omitted. In a node's container, they are read from the
-environment.
+/etc/cairn/node.env, so BACKUP can be omitted. Its endpoint and credentials also apply when you
+restore that archive elsewhere. In a node's container, they are read from the environment.
 
 BACKUP can be a tar file that 'cairn backup -' wrote, or '-' to read that from stdin. It is
 temporarily unpacked in TMPDIR, which needs that much space in addition.
@@ -176,6 +176,9 @@ func restore(ctx context.Context, a *cli.App, o backup.RestoreOptions, log strin
 		return err
 	}
 	o.Own = cli.ChownFunc(o.Data)
+	if err := useServiceStore(a, place); err != nil {
+		return err
+	}
 	if err := o.Find(ctx, place, log); err != nil {
 		return printLogs(a, err)
 	}

@@ -5,39 +5,76 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/words"
+	"cairn/feature/archive"
 	"cairn/internal/abspath"
 )
 
-// asService reports whether dir is the systemd service's data directory. If so, it copies the service's settings, such
-// as CAIRN_ARCHIVE and object store credentials, into any unset environment variables, because an operator's shell does
-// not have them.
-func asService(a *cli.App, dir string) (bool, error) {
-	file := cmp.Or(a.SettingsFile, cli.ServiceSettings)
-	b, err := os.ReadFile(file)
+// serviceSettings returns the settings of the systemd service and its data directory, which is "" if there is no service. If
+// the settings cannot be read, it returns the default directory with the error.
+func serviceSettings(a *cli.App) (settings map[string]string, data string, err error) {
+	b, err := os.ReadFile(cmp.Or(a.SettingsFile, cli.ServiceSettings))
 	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
+		return nil, "", nil
 	}
-	settings := cli.ReadSettings(b)
-	at, aerr := abspath.Of(dir)
-	if aerr != nil || at != filepath.Clean(cmp.Or(settings["CAIRN_DATA"], cli.ServiceData)) {
-		return false, aerr
-	}
+	settings = cli.ReadSettings(b)
+	data = filepath.Clean(cmp.Or(settings["CAIRN_DATA"], cli.ServiceData))
 	if err != nil {
-		return false, fmt.Errorf("read the settings of the service: %w; use sudo", err)
+		return nil, data, fmt.Errorf("read the settings of the service: %w; use sudo", err)
 	}
-	home := filepath.Join(at, ".aws") // the service's home is its data directory
+	home := filepath.Join(data, ".aws") // the service's home is its data directory
 	for name, file := range map[string]string{"AWS_SHARED_CREDENTIALS_FILE": "credentials", "AWS_CONFIG_FILE": "config"} {
 		if _, err := os.Stat(filepath.Join(home, file)); err == nil && settings[name] == "" {
 			settings[name] = filepath.Join(home, file)
 		}
 	}
+	return settings, data, nil
+}
+
+// asService reports whether dir is the systemd service's data directory. If so, it copies the service's settings, such
+// as CAIRN_ARCHIVE and object store credentials, into any unset environment variables, because an operator's shell does
+// not have them.
+func asService(a *cli.App, dir string) (bool, error) {
+	settings, data, err := serviceSettings(a)
+	if data == "" {
+		return false, nil
+	}
+	if at, absErr := abspath.Of(dir); absErr != nil || at != data {
+		return false, absErr
+	}
+	if err != nil {
+		return false, err
+	}
 	return true, setMissing(settings)
+}
+
+// useServiceStore is like asService for a place in the bucket and prefix to which the service archives. It copies only the
+// settings that the service needs to reach its store, and none that describe the node.
+func useServiceStore(a *cli.App, place string) error {
+	if !archive.IsBucket(place) {
+		return nil
+	}
+	settings, _, err := serviceSettings(a)
+	if err != nil { // the place may be unrelated to the service, or the user may have credentials of their own
+		if len(archive.Settings()) == 0 {
+			fmt.Fprintf(a.Stderr, "cairn: warning: %v, if %s is its archive\n", err, words.Printable(place))
+		}
+		return nil
+	}
+	own := settings["CAIRN_ARCHIVE"]
+	if !archive.IsBucket(own) || !strings.HasPrefix(place+"/", strings.TrimRight(own, "/")+"/") {
+		return nil
+	}
+	maps.DeleteFunc(settings, func(name, _ string) bool { return strings.HasPrefix(name, "CAIRN_") })
+	return setMissing(settings)
 }
 
 // setMissing sets each environment variable in settings that is not already set.

@@ -42,6 +42,9 @@ func storeHead(ctx context.Context, a *cli.App, dir string, position uint64) err
 
 // verifyBackup compares the events of a backup with signed heads.
 func verifyBackup(ctx context.Context, a *cli.App, v *verdict, dir string) error {
+	if err := useServiceStore(a, dir); err != nil {
+		return err
+	}
 	fs, path, err := backup.Open(ctx, dir)
 	if err != nil {
 		return err

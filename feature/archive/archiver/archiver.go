@@ -3,6 +3,7 @@ package archiver
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -66,6 +67,7 @@ type Archiver struct {
 	wipeRequest   atomic.Pointer[wipeRequest]           // the position up to which erasures must be applied to the archive, or nil
 	wipeErr       atomic.Pointer[error]                 // why the last attempt to erase payloads in the archive failed
 	relatedResult atomic.Pointer[relatedArchivesResult] // result of the last erasure pass over other logs' archives; nil if none since startup
+	departed      atomic.Pointer[departures]            // former members whose uploads may affect erasures; nil until the archive was checked
 
 	state   atomic.Pointer[membership.Archive] // immutable copy of the field own, for Tell
 	running atomic.Pointer[task.Loop]          // copy of the field Loop, for Tell; nil before Start
@@ -85,6 +87,7 @@ type Archiver struct {
 
 	// The loop goroutine owns the remaining fields.
 	own       membership.Archive // the status that this node reports to its peers
+	confirmed recoveryPoint      // the last one that any node has announced, unless this node has found it to be void
 	through   uint64             // last archived position, while this node is the active uploader
 	saved     int64              // bytes saved by segment compression as of the last upload
 	uploaded  time.Time          // when the last upload began
@@ -115,6 +118,12 @@ type Archiver struct {
 
 	storing, storingOld, storingState, erasing, relatedRetries, removing retries
 	*task.Loop
+}
+
+// recoveryPoint has the fields Moment and Position of membership.Archive.
+type recoveryPoint struct {
+	moment   int64
+	position uint64
 }
 
 // retries tracks the exponential backoff of one operation.
@@ -166,6 +175,8 @@ func New(o Options) (*Archiver, error) {
 		},
 		Removed: a.lacksPayload,
 		Missing: a.retract,
+		Swept:   a.sweptErasures,
+		Erased:  func(through uint64) []uint64 { return a.machine.Erasures().PositionsThrough(through) },
 		Inherited: func() (uint64, error) {
 			position, _, err := a.lastRestore()
 			return max(position, 1) - 1, err
@@ -175,6 +186,7 @@ func New(o Options) (*Archiver, error) {
 	a.safeAt.Store(new(time.Now()))
 	a.publish()
 	if archive.IsBucket(o.Place) {
+		a.archive.Run = rand.Text()
 		last := o.Dir.Archive()
 		if last.Place == "" { // an upload from before a rejoin can still take effect
 			last = o.Dir.ArchiveBeforeRejoin()
@@ -207,12 +219,17 @@ func noteArchive(dir *datadir.Dir, place string) (err error) {
 func (a *Archiver) publish() {
 	state := a.own
 	state.Notice = a.notice()
+	if state.Failure != "" && state.Moment == 0 { // during an outage, no node can confirm a newer one
+		state.Moment = a.confirmed.moment
+		state.Position = a.confirmed.position
+	}
 	a.state.Store(&state)
 }
 
 // retract withdraws the recovery point that this node announced. It also schedules a new signed tree head, because that
 // may be lost too.
 func (a *Archiver) retract() {
+	a.confirmed = recoveryPoint{}
 	a.own.Moment = 0
 	a.own.Position = 0
 	a.headed = 0
@@ -362,6 +379,9 @@ func (a *Archiver) takeTurn(ctx context.Context) (keeper *membership.Member, tur
 	keeper = &members[i]
 	if keeper.Archive.Active && keeper.Archive.Position > 0 {
 		a.archived.Store(keeper.Archive.Position)
+		if keeper.Archive.Moment > a.confirmed.moment {
+			a.confirmed = recoveryPoint{keeper.Archive.Moment, keeper.Archive.Position}
+		}
 	}
 	return keeper, false
 }

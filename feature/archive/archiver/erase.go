@@ -51,6 +51,13 @@ func (a *Archiver) purgedPosition() uint64 {
 	return a.machine.Storage().PurgedThrough(a.locallyWipedPosition())
 }
 
+// sweptErasures returns the position up to which this node has completed all erasures. Deletions do not advance it. It is
+// archive.Archiver.Swept.
+func (a *Archiver) sweptErasures() uint64 {
+	permittedPosition, _ := a.machine.Erasures().LastPermit()
+	return min(permittedPosition, a.machine.Storage().SweptPosition())
+}
+
 // lacksPayload reports whether the payload of an event was removed from this node. It is archive.Archiver.Removed.
 func (a *Archiver) lacksPayload(position uint64) bool {
 	if a.machine.Erasures().Erased(position) || a.machine.Deletions().IsWipeable(position) {
@@ -135,7 +142,7 @@ func (a *Archiver) wipeRelatedArchives(ctx context.Context, permittedPosition ui
 		if len(result.archives) > 0 {
 			a.logger.Info("erased payloads are gone from the archives of earlier logs", "through", permittedPosition)
 		}
-	case errors.Is(remainingErr, archive.ErrInUse): // another cluster uses that log, and may never erase there
+	case errors.Is(remainingErr, archive.ErrInUse) && !errors.Is(remainingErr, archive.ErrNotAdopted): // another cluster uses that log, and may never erase there
 		a.relatedRetries.next = time.Now().Add(archiveChecks * a.every) // retry only after many upload intervals
 	default:
 		a.relatedRetries.failed()
@@ -174,6 +181,12 @@ func (a *Archiver) ErasureStatus(erasurePosition uint64, wipeRecorded bool) *api
 	if !status.Gone && reason != nil {
 		status.Reason = (*reason).Error()
 		status.KeptUntil = archive.KeptUntil(*reason)
+	}
+
+	if err := a.departureErr(erasurePosition); err != nil && status.Gone {
+		status.Gone = false
+		status.Reason = err.Error()
+		status.KeptUntil = archive.KeptUntil(err)
 	}
 
 	// The erasure is also incomplete until a pass over the archives of related logs has covered it.

@@ -19,6 +19,19 @@ func (a *Archiver) LeftInEarlierLogs() error {
 	return nil
 }
 
+// EndLateUploads pretends that the uploads of former members can no longer arrive. A step of the loop may undo that.
+func (a *Archiver) EndLateUploads() {
+	known := a.departed.Load()
+	if known == nil {
+		return
+	}
+	expired := &departures{members: known.members, err: known.err}
+	for _, u := range known.left {
+		expired.left = append(expired.left, departure{Uploader: u.Uploader})
+	}
+	a.departed.CompareAndSwap(known, expired)
+}
+
 func CopyDetector(dir *datadir.Dir, period time.Duration) func(archive.Claim) bool {
 	d := newCopyDetector(dir, period)
 	return func(c archive.Claim) bool { return d.check(c) != nil }

@@ -2,6 +2,7 @@ package archiver
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,10 +20,13 @@ func (a *Archiver) notice() string {
 	if reason != nil {
 		notices = append(notices, "an erasure is not complete in the archive: "+(*reason).Error())
 	}
-	if a.own.Active {
+	if a.own.Active { // every node waits for the same reasons, so one reports them
+		notices = append(notices, a.erasureWaits()...)
 		notices = append(notices, a.heartbeats.doubt)
 	}
-	if a.own.Active && a.unreadable != nil {
+	if a.own.Active && errors.Is(a.unreadable, archive.ErrUnerased) {
+		notices = append(notices, a.unreadable.Error())
+	} else if a.own.Active && a.unreadable != nil {
 		notices = append(notices, "a restore may fail: "+a.unreadable.Error())
 	}
 	coldFiles := a.archive.Cold()
@@ -30,6 +34,22 @@ func (a *Archiver) notice() string {
 		notices = append(notices, fmt.Sprintf("%d files of the archive are in cold storage: retrieve them before a restore", coldFiles))
 	}
 	return strings.Join(slices.DeleteFunc(notices, func(text string) bool { return text == "" }), "; ")
+}
+
+// erasureWaits returns why erasures wait for the uploads of former members, or for the archives of other logs.
+func (a *Archiver) erasureWaits() (notices []string) {
+	err := a.departureErr(a.machine.Erasures().NewestPosition())
+	if errors.As(err, new(*archive.LateError)) {
+		notices = append(notices, "an erasure is not complete in the archive: "+err.Error())
+	}
+	if related := a.relatedResult.Load(); related != nil {
+		for _, other := range related.archives {
+			if other.Err != nil {
+				notices = append(notices, fmt.Sprintf("an erasure is not complete in %s: %v", other.Place, other.Err))
+			}
+		}
+	}
+	return notices
 }
 
 // sharing tracks whether this node can see the files that the active uploader has stored.

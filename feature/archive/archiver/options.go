@@ -37,6 +37,8 @@ type Cluster interface {
 	ReadIndex(context.Context) error
 	// Status returns the members, including the archive status that each has reported.
 	Status(context.Context) membership.Status
+	// ServerIDs returns the sorted server IDs of the members, without blocking.
+	ServerIDs() []string
 	// Clock returns the time according to a majority of voters, in nanoseconds, or 0 if it is not yet known.
 	Clock() int64
 }

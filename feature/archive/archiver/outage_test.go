@@ -1,11 +1,17 @@
 package archiver_test
 
 import (
+	"context"
+	"errors"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync/atomic"
 	"testing"
 
+	"cairn/client/api"
+	"cairn/feature/archive"
 	"cairn/internal/testutil/eventually"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
@@ -36,4 +42,50 @@ func TestArchive_OutageAtStartupKeepsReads(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.AwaitArchive()
+}
+
+// unreachable is a store that rejects all uploads while down is set.
+type unreachable struct {
+	archive.Store
+	down *atomic.Bool
+}
+
+func (s unreachable) Put(ctx context.Context, name string, data archive.Contents, fresh bool) error {
+	if s.down.Load() {
+		return errors.New("the store is down")
+	}
+	return s.Store.Put(ctx, name, data, fresh)
+}
+
+// During an outage, the upload passes from one failing node to the next. The status keeps the last recovery point.
+func TestArchive_OutageKeepsRecoveryPoint(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	var down atomic.Bool
+	options := func(o *node.Options) {
+		nodetest.Archiving(dir)(o)
+		o.ArchiveStore = unreachable{archive.NewFolder(nil, dir), &down}
+	}
+	leader := nodetest.Start(t, "n1", options)
+	nodes := []*nodetest.Node{leader, nodetest.Start(t, "n2", options, leader.Gossip), nodetest.Start(t, "n3", options, leader.Gossip)}
+	eventually.True(t, "three voters", func() bool { return leader.Voters() == 3 })
+	leader.Append(10)
+	before := leader.AwaitArchive().Archive
+
+	down.Store(true)
+	defer down.Store(false)
+	leader.Append(10)
+	eventually.True(t, "all nodes to fail", func() bool {
+		return !slices.ContainsFunc(nodes, func(w *nodetest.Node) bool { return w.Parts().Archiver.Tell().Failure == "" })
+	})
+	var s api.Cluster
+	eventually.True(t, "the status to show all failures", func() bool {
+		s = api.Cluster{}
+		leader.Ask(t, "GET", "/v1/cluster", "", &s)
+		return len(s.Members) == 3 && !slices.ContainsFunc(s.Members, func(m api.Member) bool { return !m.Alive || m.ArchiveError == "" })
+	})
+	_, applied := leader.Machine().Applied()
+	if s.Archive.Restorable.Before(before.Restorable) || s.Archive.Position < before.Position || s.Archive.Position >= applied {
+		t.Errorf("during the outage, the status has %+v, want the last confirmed point, which is no earlier than %+v", s.Archive, before)
+	}
 }

@@ -114,6 +114,7 @@ func (a *Archiver) erase(ctx context.Context) {
 		a.uploaded = time.Time{}
 	}
 	a.removeErased(ctx, max(archived, a.record.allowed))
+	a.settleDepartures(ctx)
 	a.wipeRelatedArchives(ctx, max(a.record.allowed, min(permittedPosition, a.machine.Storage().SweptPosition())))
 }
 

@@ -3,8 +3,6 @@ package archiver_test
 import (
 	"context"
 	"errors"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -36,14 +34,7 @@ func (s *stalledUploads) Put(ctx context.Context, name string, data archive.Cont
 // A node restarts itself for a repair without shutting down. Its next run delays erasures if the data directory shows
 // that the node is running, which is right only if an upload was in progress.
 func TestNoteRestart_OnlyWithoutUpload(t *testing.T) {
-	unused := httptest.NewServer(http.NotFoundHandler())
-	defer unused.Close()
-	for name, value := range map[string]string{ // the node only parses these settings, because the test supplies the store
-		"AWS_ENDPOINT_URL": unused.URL, "AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "test-secret",
-		"AWS_EC2_METADATA_DISABLED": "true", "AWS_CONFIG_FILE": os.DevNull, "AWS_SHARED_CREDENTIALS_FILE": os.DevNull,
-	} {
-		t.Setenv(name, value)
-	}
+	place := fakeBucket(t)
 	for _, isUploading := range []bool{false, true} {
 		w := nodetest.Start(t, "n1", nil)
 		w.Propose("a", "T", 1)
@@ -52,7 +43,7 @@ func TestNoteRestart_OnlyWithoutUpload(t *testing.T) {
 		store := &stalledUploads{Store: archive.NewFolder(nil, t.TempDir())}
 		running, end := context.WithCancelCause(t.Context())
 		defer end(nil)
-		w.Options.Archive = "s3://bucket"
+		w.Options.Archive = place
 		w.Options.ArchiveStore = store
 		w.Options.OnFatal = end
 		w.Options.InterceptTask = func(background *task.Task) {

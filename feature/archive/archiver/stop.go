@@ -117,7 +117,18 @@ func (a *Archiver) NoteStop(dir *datadir.Dir) error {
 	if a == nil || a.hangs {
 		return nil
 	}
-	return a.noteLastUpload(dir)
+	err := a.noteLastUpload(dir)
+	endsWithin(archiveLeave, a.deregister)
+	return err
+}
+
+// deregister tells the other nodes that they need not wait for this one's uploads if it never returns.
+func (a *Archiver) deregister() {
+	ctx, cancel := context.WithTimeout(context.Background(), archiveLeave)
+	defer cancel()
+	if err := a.archive.Deregister(ctx); err != nil {
+		a.logger.Info("cannot record the shutdown in the archive", "error", err)
+	}
 }
 
 // NoteRestart is like NoteStop for a process that is about to restart itself without shutting down, for example for a repair.
@@ -131,6 +142,7 @@ func (a *Archiver) NoteRestart() {
 		if err := a.noteLastUpload(a.dir); err != nil {
 			a.logger.Info("cannot record that no upload is in progress", "error", err)
 		}
+		a.deregister()
 	})
 }
 

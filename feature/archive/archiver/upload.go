@@ -106,6 +106,7 @@ func (a *Archiver) announce(ctx context.Context, moment int64, restorable bool) 
 	if restorable && moment > 0 && a.through > 0 {
 		a.own.Moment = moment
 		a.own.Position = a.through
+		a.confirmed = recoveryPoint{moment, a.through}
 		a.publish()
 		a.note(time.Unix(0, moment))
 		a.archived.Store(a.through)

@@ -1,0 +1,138 @@
+package archiver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"cairn/event"
+	"cairn/feature/archive"
+	"cairn/internal/nodeid"
+)
+
+// An erasure is complete when every member has removed the payloads that it may have uploaded. A server that is removed or
+// replaced after a crash never does that, so the remaining members do it in its place. The archive records which servers
+// may have uploads in flight (see archive.Uploader).
+
+// departures is the immutable result of comparing those records with the members.
+type departures struct {
+	members []string // sorted server IDs at the time of the comparison
+	left    []departure
+	next    time.Time // when to compare again, if left is not empty or err is not nil
+	err     error     // why the comparison or the repeated erasures failed
+}
+
+// departure is an uploader whose server is no longer a member.
+type departure struct {
+	archive.Uploader
+	lastArrival time.Time // counted from when this process noticed the departure, so it needs no other node's clock
+}
+
+var errDeparturesUnknown = errors.New("the archive is not checked yet for uploads of former members")
+
+// departureErr returns why a former member may have brought back payloads of the erasure at a position, or may yet do so. It
+// uses the current members, so that no removal goes unnoticed between two steps of the loop.
+func (a *Archiver) departureErr(erasurePosition uint64) error {
+	if a.archive.Run == "" {
+		return nil
+	}
+	d := a.departed.Load()
+	if d == nil || !slices.Equal(d.members, a.cluster.ServerIDs()) {
+		return errDeparturesUnknown
+	}
+	for _, u := range d.left {
+		if u.Swept < erasurePosition {
+			upload := fmt.Sprintf("an upload of %s, which has left the cluster without a clean shutdown,", nodeid.Of(u.Server))
+			return errors.Join(&archive.LateError{Upload: upload, Until: u.lastArrival}, d.err)
+		}
+	}
+	if len(d.left) > 0 {
+		return nil
+	}
+	return d.err
+}
+
+// settleDepartures looks for departed uploaders if the members have changed, and repeats the erasures for those whose last
+// upload has arrived.
+func (a *Archiver) settleDepartures(ctx context.Context) {
+	if a.archive.Run == "" {
+		return
+	}
+	if err := a.archive.UpdateRegistration(ctx); err != nil && ctx.Err() == nil {
+		a.logger.Info("cannot record the completed erasures in the archive", "error", err)
+	}
+
+	members := a.cluster.ServerIDs()
+	previous := a.departed.Load()
+	if previous != nil && slices.Equal(previous.members, members) {
+		isSettled := len(previous.left) == 0 && previous.err == nil
+		if isSettled || time.Now().Before(previous.next) {
+			return
+		}
+	}
+
+	d := &departures{members: members, next: time.Now().Add(archiveHeads * a.every)}
+	if d.left, d.err = a.findDepartures(ctx, members, previous); d.err == nil {
+		d.left, d.err = a.eraseForDeparted(ctx, d.left)
+	}
+	if !archive.KeptUntil(d.err).IsZero() { // each attempt reads all affected files again
+		d.next = time.Now().Add(archiveChecks * a.every)
+	}
+	if ctx.Err() == nil {
+		a.departed.Store(d)
+	}
+}
+
+// findDepartures returns the uploaders that are not members. previous may be nil.
+func (a *Archiver) findDepartures(ctx context.Context, members []string, previous *departures) (left []departure, err error) {
+	uploaders, err := a.archive.Uploaders(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("check the archive for uploads of former members: %w", err)
+	}
+	lastArrivals := map[string]time.Time{}
+	if previous != nil {
+		for _, u := range previous.left {
+			lastArrivals[u.File] = u.lastArrival
+		}
+	}
+	for _, u := range uploaders {
+		if u.Server == a.id || slices.Contains(members, u.Server) {
+			continue
+		}
+		lastArrival, known := lastArrivals[u.File]
+		if !known {
+			lastArrival = a.archive.LastArrival(time.Now())
+		}
+		left = append(left, departure{u, lastArrival})
+	}
+	return left, nil
+}
+
+// eraseForDeparted settles each departure whose last upload has arrived, and returns the others. It repeats only the erasures
+// that this node has already applied to the archive, because its regular pass for any later one is still to come.
+func (a *Archiver) eraseForDeparted(ctx context.Context, left []departure) (remaining []departure, failure error) {
+	through := uint64(0)
+	if request := a.wipeRequest.Load(); request != nil && request.done.Load() { // read first, because the eraser resets it after recording it
+		through = request.locallyWipedPosition
+	}
+	permittedPosition, _ := a.machine.Erasures().LastPermit()
+	through = min(max(through, a.machine.Storage().SweptPosition()), permittedPosition)
+
+	for _, u := range left {
+		var err error
+		done := time.Now().After(u.lastArrival)
+		if done && u.Swept < through {
+			_, done, err = a.remove(ctx, event.StreamErasures, u.Swept, through, new(retries))
+		}
+		if done {
+			err = a.archive.Dismiss(ctx, u.File)
+		}
+		if !done || err != nil {
+			remaining = append(remaining, u)
+		}
+		failure = errors.Join(failure, err)
+	}
+	return remaining, failure
+}
