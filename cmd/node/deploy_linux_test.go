@@ -48,6 +48,10 @@ ssh() (
         until curl -sk -o /dev/null "https://$CAIRN_HTTP/healthz"; do kill -0 $! || { cat "$root/log"; return 1; }; sleep 0.05; done ;;
     esac
   }
+  if [ "$4" = install ]; then
+    install "${@:5:$#-5}" "$root${!#}"
+    return
+  fi
   sed -E "s#([ >])/(etc|var/lib)/#\1$root/\2/#g" "$5" >"$5.here"
   export -f id apt-get chown runuser install systemctl
   root=$root bash "$5.here" "${@:6}"
@@ -59,6 +63,11 @@ sees() {
     sleep 0.05
   done
 }
+# secret_state MACHINE prints "settled" if the status of that machine's node mentions no secret.
+secret_state() {
+  local status
+  status=$(cairn cluster status -o text --node "https://$1:7070" --pin --context prod) && [[ $status != *secret* ]] && echo settled
+}
 set -v
 `
 
@@ -69,12 +78,22 @@ sees '3 of 3 voters alive: the cluster survives 1 failure' cairn cluster status 
 sees '"by":"admin"' cairn read account-42 --node https://db4:7070 --pin --context prod
 sees 'without a token: 401' curl -s -w 'without a token: %{http_code}' --cacert prod/ca.crt https://db1:7070/v1/cluster
 cmp prod/db1/node.crt machines/db1/etc/cairn/node.crt
+for db in db1 db2 db3; do
+  curl -sS -o /dev/null --cacert prod/ca.crt https://$db:7070/healthz
+  if curl -s -o /dev/null --cacert old-ca.crt https://$db:7070/healthz; then exit 1; fi
+done
+if cmp -s first-secret prod/secret; then exit 1; fi
 [ "$(stat -c %a machines/db1/etc/cairn/{node.env,secret,node.key} | xargs)" = '600 640 640' ]
 sees '"archive":{' cairn cluster status
 
 cairn cluster report --token invalid --secret-file prod/secret --seconds 0 | grep '"missing":\[\]'
 cairn token create expiring --read 'a-*' --expires 2d
 sees cairn_token_expiry curl -s --cacert prod/ca.crt -H "Authorization: Bearer $(cairn token create prometheus --metrics)" https://db1:7070/metrics
+
+cp old-ca.crt machines/db1/home/db1/ca.crt
+if ssh -t db1 sudo sh db1/install.sh 2>refused; then exit 1; fi
+grep 'To replace the CA' refused
+cp prod/ca.crt machines/db1/home/db1/ca.crt
 
 echo 'another secret, long enough to be valid' >machines/db1/home/db1/secret
 if ssh -t db1 sudo sh db1/install.sh 2>refused; then exit 1; fi
@@ -125,6 +144,15 @@ func TestDeploy(t *testing.T) {
 	}
 	// On a slow machine the nodes may need longer to elect a leader than the first command waits.
 	lines = strings.Replace(lines, "cairn token create", "cairn --timeout 1m token create", 1)
+	// A reader sees that the rotation of the secret has begun, and waits until it is complete.
+	const lastSecret = "  ssh -t $db sudo install -m 640 -g cairn $db/secret /etc/cairn\n"
+	if !strings.Contains(lines, lastSecret+"done\n") {
+		t.Fatal("the page does not rotate the secret")
+	}
+	lines = strings.Replace(lines, "head -c 32", "cp prod/secret first-secret\nhead -c 32", 1)
+	lines = strings.Replace(lines, lastSecret+"done\n", lastSecret+
+		"  [ $db != db2 ] || sees 'replaces it when these nodes have it: db3' cairn cluster status -o text --node https://db1:7070 --pin --context prod\ndone\n"+
+		"for db in db1 db2 db3; do sees settled secret_state $db; done\n", 1)
 	binary, err := commandBinary()
 	must(t, err)
 	cmd := exec.CommandContext(t.Context(), "bash", "-c", machines+strings.NewReplacer(places...).Replace(lines+afterPage))

@@ -38,6 +38,7 @@ var elsewhere = []struct{ command, by string }{
 	{`cairn mirror "postgres:`, "the tests of cmd/cairn/mirror, because it needs Postgres"},
 	{"cairn restore /backup/archive --data ./before", "TestUndoDeletion, because it needs an archive and a moment"},
 	{"cairn erase 5 6", "TestUndoDeletion, because it needs the positions of the deleted events"},
+	{"cairn cluster prepare ", "TestDeploy and the tests of cmd/cairn, because it needs machines"},
 	{"go mod ", "TestFirstProgram of internal/promises"},
 }
 

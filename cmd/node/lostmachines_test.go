@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"cairn/feature/archive"
 	"cairn/internal/testutil/eventually"
@@ -163,6 +165,70 @@ func TestRecover_SingleNodeFromTheArchive(t *testing.T) {
 	expect("none", true, "is now a new cluster")
 	expect("none", true, "is already the only member")
 	expectEvents("before", "recovered")
+}
+
+// The documented procedure returns a running cluster to an earlier time. An erasure and a second restore then need no --log.
+func TestRestore_PointInTime(t *testing.T) {
+	sample.Long(t)
+	t.Parallel()
+	place := t.TempDir()
+	c := newCluster(t, 3, "-archive", place)
+	c.up()
+	appendUntil(t, c.nodes, "s", "before")
+	at := time.Now().UTC().Format(time.RFC3339Nano)
+	appendUntil(t, c.nodes, "s", "discarded")
+	archived(t, place, c.leader().head())
+	logs, err := archive.Logs(t.Context(), place)
+	must(t, err)
+
+	o := newOperator(t, "recovery.md", "Restore to a point in time", "/mnt/archive", place, "2026-05-04T12:00:00Z", at, "OLD-LOG", logs[0].Log)
+	o.env = append(o.env, "CAIRN_ARCHIVE="+place) // as set in node.env
+	first := c.nodes[0]
+	o.service("stop")
+	move := o.next("mv")
+	for _, p := range c.nodes {
+		p.stop()
+		o.does(p, move, "", "")
+	}
+	screen, ok := o.run(first, o.next("cairn restore"), "")
+	advice := regexp.MustCompile(`run '(?:sudo )?(cairn cluster adopt-archive .*/(.*))',`).FindStringSubmatch(screen)
+	if !ok || advice == nil {
+		t.Fatalf("the restore has failed, or does not say how to adopt the archive:\n%s", screen)
+	}
+	o.places = append(o.places, "NEW-LOG", advice[2])
+	o.reads(first, screen)
+	o.service("start")
+	first.start()
+	first.waitReady()
+	o.service("start")
+	for _, p := range c.nodes[1:] {
+		p.start()
+	}
+	c.ready()
+	o.sees(first, o.next("cairn cluster status"), "3 of 3 voters alive")
+
+	if documented := o.here(first, o.next("cairn cluster adopt-archive")); documented != advice[1] {
+		t.Errorf("the restore advises %q, but the manual %q", advice[1], documented)
+	}
+	o.does(first, advice[1], "", "adopted")
+	o.does(first, o.next("cairn resume"), "", "resumed")
+	check := o.next("cairn check")
+	o.does(first, check, "", "is intact")
+	remove := o.next("rm -r")
+	for _, p := range c.nodes {
+		o.does(p, remove, "", "")
+	}
+	o.does(first, "cairn erase --stream s --reason test --yes --wait", "", "")
+	o.does(first, "cairn restore /mnt/archive --data "+filepath.Join(t.TempDir(), "second"), "", "the backup of log "+advice[2])
+
+	o.sees(first, o.next("test")+" && echo independent", "independent")
+	o.does(first, o.next("rm -r"), "", "")
+	o.does(first, o.next(check), "", "is intact")
+	appendUntil(t, c.nodes, "s", "after")
+	if got := c.nodes[2].ids("s", first.head()); !slices.Equal(got, []string{"before", "after"}) {
+		t.Errorf("the stream has %v, want the events before the restore point and after the restore", got)
+	}
+	o.done()
 }
 
 // The documented procedure restores the cluster from the archive after all disks are lost.

@@ -74,9 +74,10 @@ allow_archive() {
 # Never overwrite another node's files. The CA certificate shows whether they belong to this cluster.
 installed=
 if grep -qs '^ *CAIRN_' /etc/cairn/node.env; then
-  if ! grep -qxF "CAIRN_ID=$id" /etc/cairn/node.env || ! cmp -s "$folder/ca.crt" /etc/cairn/ca.crt; then
-    fail "/etc/cairn/node.env has the settings of another node; nothing was changed"
-  fi
+  grep -qxF "CAIRN_ID=$id" /etc/cairn/node.env || fail "/etc/cairn/node.env has the settings of another node; nothing was changed"
+  cmp -s "$folder/ca.crt" /etc/cairn/ca.crt ||
+    fail "$folder/ca.crt differs from /etc/cairn/ca.crt, so this may be a node of another cluster; nothing was changed." \
+      "To replace the CA, see docs/deploy.md#replace-the-ca"
   installed=yes
 elif ! cmp -s "$folder/ca.crt" /etc/cairn/ca.crt; then
   for other in /etc/cairn/secret /etc/cairn/ca.crt /etc/cairn/node.key /var/lib/cairn/node.json; do
