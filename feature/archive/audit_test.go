@@ -146,7 +146,10 @@ func TestArchiver_AuditRemovesErasedPayloads(t *testing.T) {
 	early := contents(t, store.remote)
 
 	remove(t, n, 1, 101)
-	must(t, a.Remove(t.Context(), archivetest.Erasure([]uint64{1, 101}, 102)))
+	for _, node := range []*archive.Archiver{newArchiver(n, store), a} { // another node replaces the files first
+		must(t, node.Remove(t.Context(), archivetest.Erasure([]uint64{1, 101}, 102)))
+	}
+	upload(t, a)
 	swept = 102
 	for name, data := range early {
 		must(t, store.Put(t.Context(), name, strings.NewReader(data), false))

@@ -10,7 +10,6 @@ import (
 	"net/url"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
@@ -131,7 +130,7 @@ func (s *settings) sdkProvider(ctx context.Context) (aws.CredentialsProvider, er
 		config.WithSharedConfigFiles([]string{s.profile.configPath}),
 		config.WithSharedCredentialsFiles([]string{s.profile.credentialsPath}),
 		config.WithHTTPClient(client),
-		config.WithAPIOptions([]func(*middleware.Stack) error{rejectIncomplete, s.rejectSharedEndpoint}),
+		config.WithAPIOptions([]func(*middleware.Stack) error{rejectIncomplete}),
 		config.WithLogger(logging.Nop{}),
 		config.WithDefaultsMode(aws.DefaultsModeLegacy), // the mode "auto" would contact the metadata service
 		config.WithEndpointCredentialOptions(func(o *endpointcreds.Options) { o.HTTPClient = client }),
@@ -146,23 +145,6 @@ func (s *settings) sdkProvider(ctx context.Context) (aws.CredentialsProvider, er
 		config.WithSSOTokenProviderOptions(s.directSSORefresh),
 	)
 	return cfg.Credentials, err
-}
-
-// directedServices are the services whose endpoint sdkProvider chooses. The agents of containers and instances have no name.
-var directedServices = []string{"", "sts", "sso", "sso_oidc"}
-
-// rejectSharedEndpoint keeps the tokens of every other service away from the endpoint that all services share.
-func (s *settings) rejectSharedEndpoint(stack *middleware.Stack) error {
-	check := func(ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler) (middleware.InitializeOutput, middleware.Metadata, error) {
-		service := strings.ToLower(strings.ReplaceAll(middleware.GetServiceID(ctx), " ", "_"))
-		address, shared, _ := s.endpoint(service) // the SDK reports a missing section itself
-		if address != "" && shared && !slices.Contains(directedServices, service) {
-			err := fmt.Errorf("the store's endpoint must not receive this token: set AWS_ENDPOINT_URL_%s, or use AWS_ENDPOINT_URL_S3 for the store", strings.ToUpper(service))
-			return middleware.InitializeOutput{}, middleware.Metadata{}, err
-		}
-		return next.HandleInitialize(ctx, in)
-	}
-	return stack.Initialize.Add(middleware.InitializeMiddlewareFunc("RejectSharedEndpoint", check), middleware.Before)
 }
 
 // directSSO keeps the access token of a single sign-on away from the endpoint that all services share, which is usually the store's.

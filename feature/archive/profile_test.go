@@ -123,13 +123,14 @@ func TestBucket_SourceOfTheSDK(t *testing.T) {
 	}
 	const cache, login = "AWS_LOGIN_CACHE_DIRECTORY", "[default]\nlogin_session = s\n"
 	common := env{configVariable: fileWith(t, login), cache: cacheWith("2999-01-01T00:00:00Z"), agentVariable: m.URL + "/agent"}
+	common["AWS_ENDPOINT_URL_SIGNIN"] = m.URL + "/absent"
 	m.check(t, common, map[string]awsCase{
 		"beside an agent":          {key: "of-login"},
 		"alone":                    {variables: env{agentVariable: ""}, key: "of-login"},
 		"not logged in":            {variables: env{cache: t.TempDir()}, failure: "the profile default"},
 		"a rejected profile":       {variables: env{configVariable: fileWith(t, login+"retry_mode = legacy\n")}, failure: "the profile default"},
 		"a rejected variable":      {variables: env{"AWS_RETRY_MODE": "legacy"}, failure: "the profile default"},
-		"no refresh at the store":  {variables: env{cache: cacheWith("2001-01-01T00:00:00Z")}, failure: "set AWS_ENDPOINT_URL_SIGNIN"},
+		"a failed refresh":         {variables: env{cache: cacheWith("2001-01-01T00:00:00Z")}, failure: "StatusCode: 404"},
 		"a profile with no source": {variables: env{configVariable: fileWith(t, "[default]\nregion = r\n")}, key: "of-agent"},
 	})
 }
