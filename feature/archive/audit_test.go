@@ -3,7 +3,9 @@ package archive_test
 import (
 	"bytes"
 	"context"
+	"crypto/md5"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -170,10 +172,24 @@ func TestArchiver_AuditRemovesErasedPayloads(t *testing.T) {
 	}
 }
 
-// locking is a store that may keep old versions of files.
+// locking is a store that may keep old versions of files. Like a bucket, it identifies a file by its contents.
 type locking struct {
 	*remote
 	locked bool
+}
+
+func (s *locking) List(ctx context.Context, dir string) ([]archive.File, error) {
+	files, err := s.remote.List(ctx, dir)
+	for i, f := range files {
+		if b, err := s.Get(ctx, f.Name, 0, f.Size); err == nil {
+			files[i] = archive.File{Name: f.Name, Size: f.Size, MD5: fmt.Sprintf("%x", md5.Sum(b))}
+		}
+	}
+	return files, err
+}
+
+func (s *locking) GetSame(ctx context.Context, f archive.File, offset, size int64) ([]byte, error) {
+	return s.Get(ctx, f.Name, offset, size)
 }
 
 func (s *locking) Purge(context.Context, string, func(string) bool) error {

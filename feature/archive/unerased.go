@@ -17,7 +17,8 @@ type Unerased struct {
 }
 
 // FindUnerased returns the files of the log's own directory that have the payload of an erased event, including files that
-// a restore does not need. The caller has found that the sealed segments lack the payloads in wiped, which saves reading them again.
+// a restore does not need, unless they are in cold storage. The caller has found that the sealed segments lack the payloads
+// in wiped, which saves reading them again.
 func (d *Dir) FindUnerased(erased []uint64, wiped *positions.Set) (found []Unerased, err error) {
 	if len(erased) == 0 {
 		return nil, nil
@@ -34,10 +35,11 @@ func (d *Dir) FindUnerased(erased []uint64, wiped *positions.Set) (found []Unera
 		if p.finished {
 			wanted = inSealed
 		}
-		if !p.hasAny(wanted) {
+		file := listed.files[p.name()]
+		if file.Cold || !p.hasAny(wanted) {
 			continue
 		}
-		files, path := onlyFile(d.ctx, d.store, listed.files[p.name()])
+		files, path := onlyFile(d.ctx, d.store, file)
 		err := eventlog.Dump(files, path, func(piece eventlog.Piece) error {
 			if !hasPayloadOf(piece.Record, wanted) {
 				return d.ctx.Err()
