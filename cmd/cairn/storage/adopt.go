@@ -1,9 +1,11 @@
 package storage
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -30,7 +32,7 @@ that it has stopped. On a node, run it with sudo to use the service's credential
 			if err := useServiceStore(a, args[0]); err != nil {
 				return err
 			}
-			written, err := archive.AdoptPlace(cmd.Context(), args[0])
+			written, err := adopt(cmd.Context(), a, args[0])
 			if running, ok := errors.AsType[*archive.RunningError](err); ok {
 				fmt.Fprintf(a.Stderr, "cairn: warning: %s\n", words.Printable(running.Error()))
 				err = nil
@@ -46,6 +48,23 @@ that it has stopped. On a node, run it with sudo to use the service's credential
 			return a.PrintDone(map[string]string{"adopted": args[0]}, "adopted %s: nodes that are waiting for this continue within a minute\n", words.Printable(args[0]))
 		},
 	}
+}
+
+// adopt is archive.AdoptPlace, with an explanation if that takes long.
+func adopt(ctx context.Context, a *cli.App, place string) (written []string, err error) {
+	const patience = 5 * time.Second
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		written, err = archive.AdoptPlace(ctx, place)
+	}()
+	select {
+	case <-done:
+	case <-time.After(patience):
+		fmt.Fprintln(a.Stderr, "cairn: waiting up to two minutes to confirm that this log is archived, and that the earlier ones have stopped")
+		<-done
+	}
+	return written, err
 }
 
 // adoptNote names the command with which a new log adopts the archive at place. It returns "" if there is no archive.
