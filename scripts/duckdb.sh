@@ -51,6 +51,6 @@ END
 expect "the recipe" "$(eval "$recipe")" $'customer,total\nAnn,0.30\nBen,80.00'
 expect "the number of values in each column" "$(duckdb -csv -c "select count(columns(*)) from 'events.parquet'")" \
   $'position,time,stream,version,type,id,schema,tags,data,meta,erased,history\n6,6,6,6,6,6,1,1,3,1,1,0'
-expect "the recipe after a failed export" "$(cairn() { return 1; } && { eval "$recipe" || echo failed; })" failed
+expect "the recipe after a failed export" "$(eval "${recipe/cairn export --full/false}" || echo failed)" failed
 expect "the events after a failed export" "$(duckdb -csv -noheader -c "select count(*) from 'events.parquet'")" 6
 echo "the DuckDB recipe works"

@@ -50,7 +50,6 @@ var before = map[string]string{
 	"cairn context add prod":           `echo cairn_1_example >token`,
 	"cairn-node -http node-1.example":  `cairn cert ca; cairn cert node node-1.example`,
 	"cairn dev --single -- python3":    `curl -o client.whl http://127.0.0.1:7010/clients/cairn_events-` + sources.Number + `-py3-none-any.whl; export PYTHONPATH=$PWD/client.whl`, // start.md tests the slow installation with pip
-	"PYTHONPATH=clients/python":        `curl --create-dirs -o clients/python http://127.0.0.1:7010/clients/cairn_events-` + sources.Number + `-py3-none-any.whl`,                  // Python imports from a zip file as from a directory
 	"cairn dev --single -- node":       `curl -O http://127.0.0.1:7010/clients/cairn-events.tgz; npm install ./cairn-events.tgz`,
 	"cairn-node -auth -secret-file":    `head -c 32 /dev/urandom | base64 >/etc/cairn/secret`,
 }
