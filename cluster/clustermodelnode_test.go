@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"cairn/cluster/membership"
 	"cairn/cluster/storage"
 	"cairn/cluster/wire"
 	"cairn/internal/testutil/crashfs"
@@ -92,7 +93,10 @@ func (c *clusterModel) check() {
 		c.note("%s leads term %d", p.id, p.ledTerm)
 		c.count("elections won")
 		c.facts.agree(modelFact{what: "leader", term: p.ledTerm}, p.id)
-		c.facts.agree(modelFact{what: "vote of " + p.id, term: p.ledTerm}, p.id)
+		// A non-voter that is asked to start an election needs a quorum of the others, and may give its own vote to a rival.
+		if own, ok := membership.FindServer(membership.Servers(n.raft), p.id); ok && own.Suffrage == raft.Voter {
+			c.facts.agree(modelFact{what: "vote of " + p.id, term: p.ledTerm}, p.id)
+		}
 	}
 	if c.changed.Swap(false) && !c.failed() {
 		c.facts.checkDurable(func(id string, index, term uint64) bool { return c.byID(id).hasOnDisk(index, term) })
