@@ -88,7 +88,7 @@ func (d *decider) acceptRemoval(c *event.Command, now int64) (event.Outcome, err
 	// Reset the row checksum at each wipe permit. An attacker who knows all other events could otherwise use it to confirm
 	// a guess at a removed payload.
 	if err == nil && !event.IsErasure(e) {
-		d.state.rowSum = rowSum{At: e.Position, Known: true}
+		d.state.rowSum = rowSum{At: e.Position, Known: true, OmitsCadence: d.state.Deletions.AnyWipeable()}
 		d.rowSums.begin(d.state.rowSum)
 	}
 	return out, err

@@ -155,7 +155,7 @@ func TestErase_ChecksumsDoNotRevealPayload(t *testing.T) {
 		if !known {
 			t.Fatal("the sum is not known")
 		}
-		return sum
+		return sum.Sum
 	}
 	if sum("ann", false) == sum("bob", false) {
 		t.Error("the test tests nothing: the sums are equal before the release")

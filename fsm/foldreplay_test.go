@@ -483,3 +483,66 @@ func TestDryRun_PassesExpiredStreams(t *testing.T) {
 		t.Errorf("got the warnings %s, want one about the skipped events", got)
 	}
 }
+
+// An extract can be longer than its event: JSON escapes some characters when it is stored, and an upcast may lengthen a value.
+// Rows must not depend on that, because nodes compare their checksums, and `cairn check` compares their bytes.
+func TestReplay_ExtractsMatchEvents(t *testing.T) {
+	sample.Checks(t, 15)
+	rapid.Check(t, func(t *rapid.T) {
+		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 6))
+		fs := vfs.NewMem()
+		l, m := NewLedger(t), OpenMachine(t, fs, nil)
+		defer func() { _ = m.Close() }()
+		Outcomes(t, m, l.Logs)
+		appendVisits := func() {
+			var a event.Append
+			for range oneOf(rng, 1, 5, 300) {
+				url := oneOf(rng, `"/"`, `"/?a=1&b=2&c=3"`, `"<é>"`, "\"\u2028\"", `"\u0026"`)
+				data := fmt.Appendf(nil, `{"url":%s%s}`, url, oneOf(rng, "", `,"ms":1`))
+				a.Events = append(a.Events, event.Event{Stream: oneOf(rng, replayStreams...), Type: "Visited", Data: data})
+			}
+			Decided(t, m, l.Add(Appended(a)))
+		}
+		appendVisits()
+		if rng.IntN(2) == 0 {
+			PutSchema(t, l, m, "Visited", 1, `{"schema":{"type":"object"}}`)
+			PutSchema(t, l, m, "Visited", 2, `{"schema":{"type":"object"},"upcast":"{'url': 'https://shop.example' + data.url}",
+				"examples":[{"old":{"url":"/"},"new":{"url":"https://shop.example/"}}]}`)
+		}
+		const count = `"match":{"types":["Visited"]},"key":"event.data.url","init":{"n":0},"when":{"Visited":"{'n': state.n + 1}"}`
+		Define(t, l, m, "plain", `{`+count+`}`)
+		Define(t, l, m, "guarded", `{`+count+`,"guards":{"Visited":[{"rule":"state.n >= 0"}]}}`)
+		appendVisits()
+		for range 3 {
+			AnyDeletion(t, l, m, replayStreams...)
+		}
+		fromEvents := map[*projection.Generation]records{}
+		for _, g := range m.Catalog().Generations() {
+			if err := m.Folds().WaitFolded(t.Context(), g, m.Position()); err != nil {
+				t.Fatal(err)
+			}
+			fromEvents[g] = referenceRecords(t, m, g, m.Position())
+		}
+
+		PermitDeletionWipes(t, l, m, func() {})
+		x, _, err := index.Open(index.Options{FS: vfs.NewMem(), Dir: "state", CacheBytes: 1 << 20})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = x.Close() }()
+		all := m.Catalog().Generations()
+		replay := fold.Replay{Catalog: m.Catalog(), Open: m.ChunksOf(all), Limits: anyLimits(rng), Stop: t.Context().Err}
+		if err := replay.CatchUp(x, all, m.Position(), func(uint64) {}); err != nil {
+			t.Fatal(err)
+		}
+		for g, want := range fromEvents {
+			expectRecords(t, x, g, want)
+		}
+		if err := m.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if found := CompareStateWith(t, fs, m.Images.StateDir(), m.Images.LogDir()); len(found) > 0 {
+			t.Fatalf("the check has found %q, want no differences", found)
+		}
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"cairn/fsm/fold"
 	"cairn/fsm/index"
 )
 
@@ -17,6 +18,16 @@ type rowSum struct {
 	At    uint64 `json:"at"`    // position of the last append included in Sum
 	Known bool   `json:"known"` // Sum is valid, because this node has applied the whole window
 	Sum   uint32 `json:"sum"`
+	// OmitsCadence is set once the log has wiped deleted events, because healthy nodes may then differ in the cadence of a row
+	// (fsm/fold/cadence.go).
+	OmitsCadence bool `json:"omits_cadence,omitzero"`
+}
+
+// RowChecksum is a checksum of the rows that Apply has changed. Two checksums are comparable only if they agree in OmitsCadence.
+// Release 0.10 never omits it.
+type RowChecksum struct {
+	Sum          uint32
+	OmitsCadence bool
 }
 
 var rowTable = crc32.MakeTable(crc32.Castagnoli)
@@ -28,8 +39,17 @@ func (s *rowSum) add(last uint64, pairs []index.Pair) {
 	*s = s.until(last)
 	s.At = last
 	sum := crc32.Update(s.Sum, rowTable, binary.LittleEndian.AppendUint64(nil, last))
-	for _, p := range pairs {
-		sum = crc32.Update(crc32.Update(sum, rowTable, p.Key), rowTable, p.Value)
+	for i := range pairs {
+		p := &pairs[i]
+		head, tail, isIncluded := p.Value, []byte(nil), true
+		if s.OmitsCadence {
+			head, tail, isIncluded = fold.WithoutCadence(p)
+		}
+		if isIncluded {
+			sum = crc32.Update(sum, rowTable, p.Key)
+			sum = crc32.Update(sum, rowTable, head)
+			sum = crc32.Update(sum, rowTable, tail)
+		}
 	}
 	s.Sum = sum
 }
@@ -37,7 +57,7 @@ func (s *rowSum) add(last uint64, pairs []index.Pair) {
 // until returns the sum as of a later position, if nothing was added in between.
 func (s rowSum) until(position uint64) rowSum {
 	if windowOf(position) != windowOf(s.At) {
-		return rowSum{At: position, Known: true}
+		return rowSum{At: position, Known: true, OmitsCadence: s.OmitsCadence}
 	}
 	return s
 }
@@ -69,7 +89,7 @@ func (s *rowSums) add(now rowSum) {
 
 // RowSum returns the checksum of projections with guards as of an applied position. ok is false if
 // this node does not know it.
-func (m *Machine) RowSum(position uint64) (sum uint32, ok bool) {
+func (m *Machine) RowSum(position uint64) (sum RowChecksum, ok bool) {
 	s := &m.rowSums
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -80,8 +100,8 @@ func (m *Machine) RowSum(position uint64) (sum uint32, ok bool) {
 		return 1
 	})
 	if after == 0 || position == 0 {
-		return 0, false
+		return RowChecksum{}, false
 	}
 	as := s.last[after-1].until(position)
-	return as.Sum, as.Known
+	return RowChecksum{as.Sum, as.OmitsCadence}, as.Known
 }

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -51,6 +52,8 @@ type savedState struct {
 	Removed     []string `json:"removed,omitempty"`
 	Frontier    [][]byte `json:"tree_frontier,omitempty"`
 	RowSum      rowSum   `json:"row_sum,omitzero"` // absent in states written by older binaries
+	// RowSumWithoutCadence replaces RowSum if the checksum omits the cadence, so that release 0.10 does not continue it.
+	RowSumWithoutCadence rowSum `json:"row_sum_without_cadence,omitzero"`
 }
 
 const savedStateFormat = 1
@@ -60,7 +63,7 @@ func newState() state {
 }
 
 func (s *state) encode() []byte {
-	b, err := json.Marshal(savedState{
+	saved := savedState{
 		Format:      savedStateFormat,
 		Time:        s.time,
 		LogID:       s.logID,
@@ -69,8 +72,13 @@ func (s *state) encode() []byte {
 		Size:        s.size,
 		Removed:     s.removed,
 		Frontier:    s.tree.frontier(),
-		RowSum:      s.rowSum,
-	})
+	}
+	if s.rowSum.OmitsCadence {
+		saved.RowSumWithoutCadence = s.rowSum
+	} else {
+		saved.RowSum = s.rowSum
+	}
+	b, err := json.Marshal(saved)
 	if err != nil {
 		panic(fmt.Sprintf("encode the state: %v", err)) // savedState contains nothing that can fail to marshal
 	}
@@ -93,7 +101,7 @@ func decodeState(index, position uint64, b []byte) (state, error) {
 		return state{}, fmt.Errorf("the saved state has format %d, but this binary only supports format %d: start a newer cairn-node", saved.Format, savedStateFormat)
 	}
 
-	s.rowSum = saved.RowSum
+	s.rowSum = cmp.Or(saved.RowSumWithoutCadence, saved.RowSum)
 	if s.rowSum == (rowSum{}) {
 		s.rowSum.At = position // no checksum was stored, so it is unknown until its next periodic reset
 	}
@@ -190,6 +198,9 @@ func (s *state) load(x *index.Index, log *eventlog.Log, saved removed.Checkpoint
 	s.access = replayed.access
 	s.groups = replayed.groups
 	s.Removals = replayed.Removals
+	if s.Deletions.AnyWipeable() && !s.rowSum.OmitsCadence { // the state was rebuilt, or saved by release 0.10
+		s.rowSum = rowSum{At: s.position, OmitsCadence: true}
+	}
 	s.expiry = replayed.expiry
 	s.ancestors, err = event.Ancestors(logEvents)
 	return err

@@ -82,7 +82,7 @@ func (s *StateCheck) CompareRows(
 		if err := batch.FoldUpTo(log, foldedThrough, reportPosition); err != nil {
 			return nil, err
 		}
-		different, err := fold.CompareGeneration(ctx, g, s.index, rebuilt, foldedThrough)
+		different, err := fold.CompareGeneration(ctx, g, s.index, rebuilt, foldedThrough, fold.MayHaveOtherCadence(g, s.state.Deletions))
 		if err != nil {
 			return nil, err
 		}

@@ -124,7 +124,8 @@ func (c *Comparer) compare(ctx context.Context) error {
 
 // same reports whether two responses have the same root hash and, if both include one, the same row checksum.
 func (o *opinion) same(other *opinion) bool {
-	rowsDiffer := o.Rows != nil && other.Rows != nil && *o.Rows != *other.Rows
+	differ := func(a, b *uint32) bool { return a != nil && b != nil && *a != *b }
+	rowsDiffer := differ(o.Rows, other.Rows) || differ(o.RowsWithoutCadence, other.RowsWithoutCadence)
 	return bytes.Equal(o.Root, other.Root) && !rowsDiffer
 }
 

@@ -43,6 +43,8 @@ type opinion struct {
 	Rows    *uint32 `json:"rows,omitempty"` // checksum of the rows of guarded projections; nil = not known
 	Note    []byte  `json:"note,omitempty"` // signed head
 	Key     []byte  `json:"key,omitempty"`  // public key of the signature
+	// RowsWithoutCadence replaces Rows if fsm.RowChecksum.OmitsCadence is set. Release 0.10 does not know it, and then compares only Root.
+	RowsWithoutCadence *uint32 `json:"rows_without_cadence,omitempty"`
 
 	server string // the server that answered
 }
@@ -113,8 +115,12 @@ func (h *Heads) opinion(ctx context.Context, q question) (*opinion, error) {
 		o.Key = head.key
 		return o, nil
 	}
-	if sum, ok := h.machine.RowSum(q.Size); ok {
-		o.Rows = &sum
+	checksum, isKnown := h.machine.RowSum(q.Size)
+	switch {
+	case isKnown && checksum.OmitsCadence:
+		o.RowsWithoutCadence = &checksum.Sum
+	case isKnown:
+		o.Rows = &checksum.Sum
 	}
 	v := h.machine.View(0)
 	defer v.Close()

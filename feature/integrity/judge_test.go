@@ -7,6 +7,7 @@ func TestJudge(t *testing.T) {
 		return opinion{Root: []byte(root), Program: program, server: root}
 	}
 	rows := func(o opinion, sum uint32) opinion { o.Rows = &sum; return o }
+	reduced := func(o opinion, sum uint32) opinion { o.RowsWithoutCadence = &sum; return o }
 	a, b, c := say("a", 3), say("b", 3), say("c", 3)
 	for name, test := range map[string]struct {
 		said   []opinion
@@ -25,6 +26,8 @@ func TestJudge(t *testing.T) {
 		"without a vote":                       {[]opinion{a, b, b}, 3, false, "b", true},
 		"without a vote, alone with a voter":   {[]opinion{a, a, b, b}, 3, false, "b", true},
 		"other rows":                           {[]opinion{rows(a, 1), rows(a, 2), rows(a, 2)}, 3, true, "a", true},
+		"other rows without their cadence":     {[]opinion{reduced(a, 1), reduced(a, 2), reduced(a, 2)}, 3, true, "a", true},
+		"old programs sum the cadence too":     {[]opinion{reduced(say("a", 4), 1), rows(a, 2), rows(a, 2)}, 3, true, "", true},
 		"rows that nobody knows":               {[]opinion{rows(a, 1), a, a}, 3, true, "", true},
 		"a new program differs from the old":   {[]opinion{say("a", 4), say("a", 4), b}, 3, true, "b", true},
 		"an old program differs from the new":  {[]opinion{b, say("a", 4), say("a", 4)}, 3, true, "", true},

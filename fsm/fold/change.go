@@ -1,6 +1,8 @@
 package fold
 
 import (
+	"cmp"
+
 	"cairn/event"
 	"cairn/fsm/index"
 	"cairn/fsm/projection"
@@ -63,8 +65,9 @@ func (c *Change) Fold(g *projection.Generation, in *projection.Input, e *event.E
 	return nil, nil
 }
 
-// SizeOf returns the size of the data with which an event was appended.
-func SizeOf(e *event.Event) uint64 { return max(uint64(len(e.Data)), uint64(e.DataSize)) }
+// SizeOf returns the size of the data with which an event was appended. If e holds an extract, that is not the length of
+// e.Data, which may be shorter or longer.
+func SizeOf(e *event.Event) uint64 { return cmp.Or(uint64(e.DataSize), uint64(len(e.Data))) }
 
 // count updates everything except the state for an event that changes the row. remains is false if it deletes the row.
 func (c *Change) count(g *projection.Generation, position, size uint64, remains bool) {

@@ -25,8 +25,9 @@ func kindOf(record *index.Pair) byte { return record.Key[prefixSize-1] }
 
 // CompareGeneration compares a generation's stored records with those in a second index that was rebuilt from the log.
 // It returns up to MaxRowDifferences differences, and ignores records that depend on events after position through.
+// allowsOtherCadence is the result of MayHaveOtherCadence.
 func CompareGeneration(
-	ctx context.Context, g *projection.Generation, stored, rebuilt *index.Index, through uint64,
+	ctx context.Context, g *projection.Generation, stored, rebuilt *index.Index, through uint64, allowsOtherCadence bool,
 ) (different []string, err error) {
 	births, _, err := stored.Row(KeysOf(g).Births())
 	if err != nil {
@@ -43,6 +44,9 @@ func CompareGeneration(
 
 	var readErr error
 	err = CompareRecords(ctx, stored, rebuilt, KeysOf(g), isCompared, func(actual, expected *index.Pair) bool {
+		if allowsOtherCadence && differOnlyInCadence(actual, expected) {
+			return true
+		}
 		var description string
 		record := cmp.Or(actual, expected)
 		if kindOf(record) == entryPrefix {

@@ -107,6 +107,22 @@ func DecodeRow(b []byte) (Row, error) {
 	return r, nil
 }
 
+// CutCadence returns the bytes of a stored row that precede and follow Kept and Since. A malformed row is returned whole.
+func CutCadence(b []byte) (head, tail []byte) {
+	const fixedBytes = 2 // form and flags
+	var n uint64
+	tail = b[min(fixedBytes, len(b)):]
+	for field := range 4 { // Events, Last, Kept and Since
+		if field == 2 {
+			head = b[:len(b)-len(tail)]
+		}
+		if !takeUvarint(&tail, &n) {
+			return b, nil
+		}
+	}
+	return head, tail
+}
+
 // takeUvarint reads a number from the beginning of b and removes it there. The number must be in
 // its shortest form.
 func takeUvarint(b *[]byte, to *uint64) bool {
