@@ -109,7 +109,7 @@ func (f *Folds) needsReplay(v *View, g *projection.Generation) (from uint64, nee
 // startReplay begins a window if lead needs one and one is free.
 func (f *Folds) startReplay(v *View, lead *projection.Generation) (started bool, err error) {
 	from, needed, err := f.needsReplay(v, lead)
-	if !needed || err != nil {
+	if !needed || err != nil || !f.hasSpaceForWindow(lead) {
 		return false, err
 	}
 	plan := f.nextWindow(lead)
@@ -183,6 +183,9 @@ func (f *Folds) runReplay(job *replayJob, c *projection.Catalog, targets []fold.
 			f.estimate(position, job.generations)
 		},
 		Rest: func(worked time.Duration) {
+			if !f.hasSpaceForWindow(job.generations[0]) {
+				job.isCancelled.Store(true)
+			}
 			if !f.isUrgent(job) {
 				throttle.rest(worked)
 			}

@@ -17,7 +17,8 @@ func (f *Folds) countReaders(generation uint64, more int) {
 }
 
 // sweep deletes the index records of obsolete projection generations and consumer groups. It waits until a savepoint
-// covers the event that made them obsolete, because they could otherwise be active again after a crash.
+// covers the event that made them obsolete, because they could otherwise be active again after a crash. It requests that
+// savepoint, because a quiet node would never take one.
 func (f *Folds) sweep() error {
 	img, err := f.core.acquireImage()
 	if err != nil {
@@ -25,9 +26,9 @@ func (f *Folds) sweep() error {
 	}
 	defer img.release()
 
-	// The order of these reads matters. A crash cannot undo events up to the position named certain, and the catalog is
-	// read after it, so a generation defined by then is in the catalog unless it is obsolete. A generation missing from
-	// the catalog was obsolete by position, which is read after the catalog.
+	// The order of these reads matters. The catalog is read after applied, so a generation defined by then is in the catalog
+	// unless it is obsolete. A generation missing from the catalog was obsolete by position, which is read after the catalog. A
+	// crash cannot undo events up to the position named certain.
 	_, applied := f.core.Applied()
 	_, durable := f.core.Durable()
 	certain := min(applied, durable)
@@ -39,8 +40,8 @@ func (f *Folds) sweep() error {
 
 	groups := f.core.Groups()
 	_, position := f.core.Applied()
-	isObsolete := func(id uint64) bool { return id <= certain && !inCatalog[id] && !groups.Has(id) }
-	f.forget(isObsolete)
+	isObsolete := func(id uint64) bool { return id <= applied && !inCatalog[id] && !groups.Has(id) }
+	f.forget(func(id uint64) bool { return id <= certain && isObsolete(id) })
 
 	// Keys begin with the ID of their generation or group, so reading one record per ID finds all IDs.
 	for next := uint64(0); ; {
@@ -56,11 +57,14 @@ func (f *Folds) sweep() error {
 			delete(f.gone, id)
 		case !ok:
 			f.gone[id] = position
-		case durable >= obsoleteSince && !f.read(id):
+		case durable < obsoleteSince:
+			f.saveThrough(obsoleteSince)
+		case !f.read(id):
 			if err := img.index.DropRows(fold.Keys{Generation: id}.All()); err != nil {
 				return err
 			}
 			delete(f.gone, id)
+			f.dropCount.Add(1)
 		}
 	}
 }

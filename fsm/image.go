@@ -78,6 +78,7 @@ func (m *Machine) openImage() (*image, state, index.Savepoint, error) {
 		LoadVersions: true,
 		OpenFiles:    m.opts.OpenFiles,
 		SeparateRows: m.projectionRanges,
+		SpareBytes:   func() int64 { return m.opts.Room().Spare() },
 		OnError:      func(err error) { _ = m.fail(fmt.Errorf("index: %w", err)) },
 	})
 	if err != nil {

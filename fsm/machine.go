@@ -17,6 +17,7 @@ import (
 	"cairn/fsm/group"
 	"cairn/fsm/streamcache"
 	"cairn/internal/sleep"
+	"cairn/internal/space"
 	eventlog "cairn/log"
 	"cairn/snapshot"
 )
@@ -48,6 +49,8 @@ type Options struct {
 	OpenSegments int
 	// Replay limits the resources for building projections. Tests lower them.
 	Replay fold.ReplayLimits
+	// Room returns the free disk space, for which projections pause (foldspace.go). nil means that there is always enough.
+	Room   func() space.Room
 	Logger *slog.Logger
 	// OnFatal is called once, with the first unrecoverable error. The process should then exit, because the machine
 	// applies no more entries.
@@ -64,6 +67,9 @@ func (o *Options) setDefaults() {
 	o.SavepointBytes = cmp.Or(o.SavepointBytes, 40<<20)
 	o.SavepointEvents = cmp.Or(o.SavepointEvents, 10_000*uint64(max(40, o.SavepointBytes>>20)))
 	o.ConditionSteps = cmp.Or(o.ConditionSteps, 1<<27)
+	if o.Room == nil {
+		o.Room = func() space.Room { return space.Room{} }
+	}
 	if o.OnFatal == nil {
 		o.OnFatal = func(error) {}
 	}

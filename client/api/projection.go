@@ -85,6 +85,7 @@ type Projection struct {
 	Rate uint64 `json:"rate,omitzero"`
 	// Estimated time until this node finishes the build. Omitted like `rate`, and if the log grows faster than the build advances.
 	SecondsLeft  uint64         `json:"seconds_left,omitzero"`
+	Paused       bool           `json:"paused,omitzero"` // This node has paused the build, because its disk is nearly full.
 	SlowestVoter *BuildProgress `json:"slowest_voter,omitzero"`
 	// The voters that `slowest_voter` does not consider, because they are down or did not respond.
 	UnreachableVoters []string `json:"unreachable_voters,omitempty"`
@@ -96,6 +97,7 @@ type BuildProgress struct {
 	Progress    float64 `json:"progress"`              // Estimated share of the work that is done, from 0 to 1.
 	Rate        uint64  `json:"rate,omitzero"`         // Log positions per second. Omitted if unknown.
 	SecondsLeft uint64  `json:"seconds_left,omitzero"` // Estimated time until the node finishes. Omitted if unknown.
+	Paused      bool    `json:"paused,omitzero"`       // The node has paused the build, because its disk is nearly full.
 }
 
 // FullDefinition returns Definition together with Schemas and Edition, as a definition file states them.

@@ -1,5 +1,5 @@
-// Package attention finds the consumer groups, workflows and projections that need manual intervention. It only reads, and it does
-// not check permissions: package httpapi/admin filters the result for each caller.
+// Package attention finds the consumer groups, workflows, projections and background tasks that need manual intervention. It only
+// reads, and it does not check permissions: package httpapi/admin filters the result for each caller.
 package attention
 
 import (
@@ -36,6 +36,8 @@ type Scanner struct {
 	Groups    *work.Groups
 	Decisions *atomic.Uint64                            // counts the changes that invalidate the cache
 	InTurn    func(context.Context, func() error) error // runs a large read, sharing the CPU with the others
+	// FailingTasks asks all nodes for their failing background tasks.
+	FailingTasks func(context.Context) []api.FailingTask
 
 	mu    sync.Mutex // guards the fields below; held during a scan, so concurrent requests wait for its result
 	until time.Time  // when the cached result expires
@@ -55,12 +57,16 @@ type Findings struct {
 
 // worst lists the entry kinds in display order, most severe first. Paused groups come last because pausing is
 // deliberate.
-var worst = []string{api.AttentionNoWorker, api.AttentionParked, api.AttentionStopped, api.AttentionFailed, api.AttentionPaused}
+var worst = []string{api.AttentionTask, api.AttentionNoWorker, api.AttentionParked, api.AttentionStopped, api.AttentionFailed, api.AttentionPaused}
 
 // Cursor returns a paging cursor that ascends with the entries of a scan. The causes of one group share a cursor, because
 // their order changes between scans.
 func Cursor(e *api.AttentionEntry) string {
-	return strconv.Itoa(slices.Index(worst, e.Kind)) + "-" + e.Group + e.Projection
+	name := e.Group + e.Projection
+	if e.Kind == api.AttentionTask {
+		name = e.Node + " " + e.Task
+	}
+	return strconv.Itoa(slices.Index(worst, e.Kind)) + "-" + name
 }
 
 // Scan returns the cached findings or scans again. The caller must not modify the entries.
@@ -78,6 +84,8 @@ func (s *Scanner) Scan(ctx context.Context) (Findings, error) {
 	found.Catalogs[0] = s.Reads.Catalog()
 	found.Groups[0] = s.Reads.Groups()
 	log := s.Reads.LogID()
+	s.addFailingTasks(ctx, &found.Attention)
+	begun = time.Now() // waiting for a slow node must not extend the lifetime of the result
 	err := s.addGroups(ctx, &found.Attention)
 	if err == nil {
 		err = s.addStoppedRows(&found.Attention)
@@ -99,6 +107,16 @@ func (s *Scanner) Scan(ctx context.Context) (Findings, error) {
 	s.log = log
 	s.found = found
 	return found, nil
+}
+
+// addFailingTasks adds an entry for each background task that keeps failing on any node.
+func (s *Scanner) addFailingTasks(ctx context.Context, a *api.Attention) {
+	var entries []api.AttentionEntry
+	for _, f := range s.FailingTasks(ctx) {
+		entries = append(entries, api.AttentionEntry{Kind: api.AttentionTask, Node: f.Node, Task: f.Task, Reason: f.Error, First: f.Since})
+	}
+	slices.SortFunc(entries, func(a, b api.AttentionEntry) int { return cmp.Compare(Cursor(&a), Cursor(&b)) })
+	a.Entries = append(a.Entries, entries...)
 }
 
 // addGroups adds an entry for each paused or unattended consumer group with pending events, and one for each cause of

@@ -125,10 +125,11 @@ func pauseUntilBuilt(ctx context.Context, d time.Duration, generations []uint64,
 	}
 }
 
-// isBuilt reports whether this node has built a generation far enough to activate it.
+// isBuilt reports whether this node has built a generation far enough to activate it. Even in a short log, the build must have
+// passed its own definition, because a live generation no longer pauses if its rows outgrow the disk.
 func (l *Activator) isBuilt(generation uint64) bool {
 	s := l.machine.Folds().Folded(generation)
-	return s.Head-s.Position <= liveLag
+	return s.Position >= generation && s.Head-s.Position <= liveLag
 }
 
 // putInForce activates all generations and schemas that are ready. The next iteration retries any failures.
@@ -472,7 +473,7 @@ func (l *Activator) holdsUpTeams(c *projection.Catalog, blocked *projection.Gene
 
 // least returns the lowest position to which a responding voter has built g.
 func (l *Activator) least(ctx context.Context, g *projection.Generation) (uint64, error) {
-	if !l.isBuilt(g.ID) {
+	if !l.isBuilt(g.ID) || l.machine.Folds().IsPaused(g) {
 		return 0, errNotBuilt // no need to query the other voters yet
 	}
 
@@ -494,6 +495,8 @@ func leastOf(own uint64, others []*voter) (uint64, error) {
 		case !v.alive:
 		case v.err != nil:
 			errs = append(errs, fmt.Errorf("ask %s: %w", v.id, v.err))
+		case v.isPaused:
+			return 0, task.Waiting("%s has paused the build, because its disk is nearly full", v.id)
 		default:
 			least = min(least, v.built)
 			answered++

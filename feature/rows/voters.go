@@ -30,10 +30,11 @@ func NewVoters(machine fsm.Reader, members task.Members, id string, peers *task.
 
 // voter is a voter's progress in building a generation.
 type voter struct {
-	id    string
-	alive bool   // only live voters are queried
-	built uint64 // position up to which the rows are stored
-	err   error  // set if the query failed
+	id       string
+	alive    bool   // only live voters are queried
+	built    uint64 // position up to which the rows are stored
+	err      error  // set if the query failed
+	isPaused bool   // it lacks the disk space to continue
 
 	// These fields are for display, and must not decide an activation.
 	estimate api.BuildProgress
@@ -64,11 +65,19 @@ func slowestOf(all []*voter) (slowest *api.BuildProgress, unreachable []string) 
 		if v.head < head { // the voter must also process the events that it has not applied yet
 			estimate.Progress = roundShare(estimate.Progress * float64(v.head) / float64(head))
 		}
-		if slowest == nil || estimate.Progress < slowest.Progress {
+		if slowest == nil || isSlower(&estimate, slowest) {
 			slowest = &estimate
 		}
 	}
 	return slowest, unreachable
+}
+
+// isSlower reports whether a is further from finishing than b. A paused build is slower than any that runs.
+func isSlower(a, b *api.BuildProgress) bool {
+	if a.Paused != b.Paused {
+		return a.Paused
+	}
+	return a.Progress < b.Progress
 }
 
 // askAll returns the progress of all voters, including this node if it is one.
@@ -79,12 +88,13 @@ func (vs *Voters) askAll(ctx context.Context, g *projection.Generation) []*voter
 			return nil
 		case m.ID == vs.id:
 			s := vs.machine.Folds().Folded(g.ID)
-			return &voter{id: m.ID, alive: true, built: s.Position, estimate: Estimate(s), head: s.Head}
+			isPaused := vs.machine.Folds().IsPaused(g)
+			return &voter{id: m.ID, alive: true, built: s.Position, isPaused: isPaused, estimate: Estimate(s, isPaused), head: s.Head}
 		case url == "":
 			return &voter{id: m.ID}
 		}
 		s, err := vs.ask(ctx, url, g)
-		return &voter{id: m.ID, alive: true, built: s.Position, err: err, estimate: s.BuildProgress, head: s.Head}
+		return &voter{id: m.ID, alive: true, built: s.Position, err: err, isPaused: s.Paused, estimate: s.BuildProgress, head: s.Head}
 	})
 	return slices.DeleteFunc(all, func(v *voter) bool { return v == nil })
 }
@@ -112,7 +122,10 @@ func (vs *Voters) ask(ctx context.Context, node string, g *projection.Generation
 }
 
 // Estimate converts this node's progress to the units of the API. It rounds the rate and the time up, because zero means unknown.
-func Estimate(s fsm.FoldStatus) api.BuildProgress {
+func Estimate(s fsm.FoldStatus, isPaused bool) api.BuildProgress {
+	if isPaused {
+		return api.BuildProgress{Progress: roundShare(s.Progress()), Paused: true}
+	}
 	return api.BuildProgress{
 		Progress:    roundShare(s.Progress()),
 		Rate:        uint64(math.Ceil(s.Rate)),

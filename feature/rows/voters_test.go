@@ -78,7 +78,7 @@ func TestVoters_Slowest(t *testing.T) {
 }
 
 func TestEstimate(t *testing.T) {
-	got := Estimate(fsm.FoldStatus{Head: 100_000, Estimated: 99_999, Rate: 2.5, TimeLeft: 400 * time.Millisecond})
+	got := Estimate(fsm.FoldStatus{Head: 100_000, Estimated: 99_999, Rate: 2.5, TimeLeft: 400 * time.Millisecond}, false /* isPaused */)
 	if want := (api.BuildProgress{Progress: 0.9999, Rate: 3, SecondsLeft: 1}); got != want {
 		t.Errorf("estimate = %+v, want %+v", got, want)
 	}

@@ -57,6 +57,8 @@ type Options struct {
 	// SeparateRows returns the key ranges that must not share new sstables with other rows, so that Purge can rewrite each of
 	// them alone. It may be nil. Any goroutine may call it, and it must not call the index.
 	SeparateRows func() []KeyRange
+	// SpareBytes returns the disk space that a compaction may use. It may be nil, which means no limit. Any goroutine may call it.
+	SpareBytes func() int64
 	// OnError is called once, on the first storage failure. It may run on any goroutine while Pebble holds locks, so it
 	// must not call the index. Afterwards no write is durable and the process must exit, because some of Pebble's
 	// goroutines are blocked permanently.

@@ -15,6 +15,12 @@ type job struct {
 	cancelled atomic.Bool // it must fail at its next write
 	ended     atomic.Bool
 	output    string // path of the table that it is writing; guarded by jobs.mu
+
+	// isDeferrable means that Pebble has chosen it by score, and prefers it to the compactions of a purge, but not after a failure.
+	// Pebble remembers a failure only for the inputs below level 0.
+	isDeferrable bool
+	inputBytes   int64        // size of its input, which bounds that of its output
+	writtenBytes atomic.Int64 // size of its output so far
 }
 
 // jobs tracks the running compactions through Pebble's events, so that a purge can wait for some and cancel others. It is safe
@@ -28,6 +34,8 @@ func (js *jobs) begin(info pebble.CompactionInfo) {
 	j := new(job)
 	for _, level := range info.Input {
 		for _, t := range level.Tables {
+			j.isDeferrable = j.isDeferrable || level.Level > 0 && info.Input[0].Score > 0
+			j.inputBytes += int64(t.Size)
 			j.hasRows = j.hasRows || rowsOfTable(&pebble.SSTableInfo{TableInfo: t}).overlaps(KeysWithPrefix(nil))
 		}
 	}

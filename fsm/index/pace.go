@@ -1,6 +1,7 @@
 package index
 
 import (
+	"errors"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -23,6 +24,10 @@ const (
 	leastRest = 5 * time.Millisecond
 	// hurryAt is the number of L0 sublevels at which compactions are no longer throttled.
 	hurryAt = 12
+	// spaceCheckBytes is how much a compaction writes between two checks of the disk space. spacePause is the interval between
+	// checks while it waits.
+	spaceCheckBytes = 1 << 20
+	spacePause      = 100 * time.Millisecond
 )
 
 // HurryWhile suspends the throttling of compactions and of Purge whenever urgent returns true, until stop is called.
@@ -35,6 +40,39 @@ func (x *Index) HurryWhile(urgent func() bool) (stop func()) {
 func (s *store) isUrgent() bool {
 	urgent := s.urgent.Load()
 	return urgent != nil && (*urgent)()
+}
+
+// errNoSpace fails a compaction. Unlike after a cancellation, Pebble then starts none of its own on those keys for 30 seconds.
+var errNoSpace = errors.New("the compaction does not fit on the disk")
+
+// awaitSpace precedes a write of size bytes by a compaction, which keeps its input until its output is complete. If the rest of
+// that output may not fit into Options.SpareBytes, the compaction waits, or ends with the returned error.
+func (s *store) awaitSpace(j *job, size int) error {
+	written := j.writtenBytes.Add(int64(size)) - int64(size)
+	isCheckDue := written == 0 || written/spaceCheckBytes != (written+int64(size))/spaceCheckBytes
+	if !isCheckDue || s.spareBytes == nil {
+		return nil
+	}
+	for hasWaited := false; j.inputBytes-written > s.spareBytes(); hasWaited = true {
+		switch {
+		case s.isFreeingSpace.Load() && j.isDeferrable: // it may omit the tombstones, and so copy the dropped rows
+			return errNoSpace
+		case s.purges.Load() > 0 && hasWaited: // its input predates the purge, which would wait for it
+			return pebble.ErrCancelledCompaction
+		case s.purges.Load() > 0: // a purge must complete, and usually frees space
+			return nil
+		case s.waiting.Load() > 0 || s.above.Load() >= l0StopWrites/2: // writes stall without it, or soon will
+			return nil
+		case written > 0: // it must not keep its output while it waits
+			return pebble.ErrCancelledCompaction
+		}
+		select {
+		case <-time.After(spacePause):
+		case <-s.stop:
+			return pebble.ErrCancelledCompaction
+		}
+	}
+	return nil
 }
 
 // pacedFile is a compaction output file whose writes are throttled.
@@ -54,8 +92,13 @@ func (s *store) paced(f vfs.File, path string) vfs.File {
 // Pebble locks, so sleeping delays only the compaction.
 func (f *pacedFile) Write(p []byte) (int, error) {
 	j := f.store.jobs.writing(f.path)
-	if j != nil && j.cancelled.Load() {
-		return 0, pebble.ErrCancelledCompaction
+	if j != nil {
+		if j.cancelled.Load() {
+			return 0, pebble.ErrCancelledCompaction
+		}
+		if err := f.store.awaitSpace(j, len(p)); err != nil {
+			return 0, err
+		}
 	}
 	f.owed += restShare * min(time.Since(f.since), mostWork)
 	if f.owed >= leastRest {

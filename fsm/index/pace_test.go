@@ -142,3 +142,44 @@ func TestWriteRows_LetsCompactionsBegin(t *testing.T) {
 		t.Error("nothing was compacted")
 	}
 }
+
+// A compaction never uses more than the spare disk space, unless writes or a purge depend on it.
+func TestCompaction_AwaitsSpace(t *testing.T) {
+	const inputBytes = 4 * spaceCheckBytes
+	for name, test := range map[string]struct {
+		resolve func(s *store, spare *atomic.Int64)
+		want    error
+	}{
+		"space is freed":             {func(_ *store, spare *atomic.Int64) { spare.Store(inputBytes) }, nil},
+		"a write stalls":             {func(s *store, _ *atomic.Int64) { s.stalled() }, nil},
+		"level 0 is deep":            {func(s *store, _ *atomic.Int64) { s.above.Store(l0StopWrites / 2) }, nil},
+		"a purge begins":             {func(s *store, _ *atomic.Int64) { s.purges.Add(1) }, pebble.ErrCancelledCompaction},
+		"dropped rows are compacted": {func(s *store, _ *atomic.Int64) { s.isFreeingSpace.Store(true) }, errNoSpace},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var spare atomic.Int64
+			spare.Store(inputBytes - 1)
+			s := &store{spareBytes: spare.Load}
+			result := make(chan error, 1)
+			go func() { result <- s.awaitSpace(&job{inputBytes: inputBytes, isDeferrable: true}, 100) }()
+			synctest.Wait()
+			if len(result) > 0 {
+				t.Fatal("the compaction has not waited, although its output may not fit")
+			}
+			test.resolve(s, &spare)
+			if got := <-result; !errors.Is(got, test.want) {
+				t.Errorf("after %s, the write returns %v, want %v", name, got, test.want)
+			}
+		})
+	}
+
+	spare := int64(inputBytes)
+	s, j := &store{spareBytes: func() int64 { return spare }}, &job{inputBytes: inputBytes}
+	if s.awaitSpace(j, spaceCheckBytes) != nil {
+		t.Fatal("a compaction that fits was cancelled")
+	}
+	spare = spaceCheckBytes
+	if s.awaitSpace(j, spaceCheckBytes) == nil {
+		t.Error("a compaction continues, although other files have taken the space for its output")
+	}
+}

@@ -50,6 +50,8 @@ func (x *Index) Purge(ctx context.Context, ranges []KeyRange) error {
 		return ErrClosed
 	}
 	x.writes() // compactions are disabled until the first write
+	x.store.purges.Add(1)
+	defer x.store.purges.Add(-1)
 	if err := x.store.purge(ctx, ranges); err != nil {
 		return fmt.Errorf("index: purge rows: %w", err)
 	}
@@ -66,18 +68,11 @@ func (s *store) purge(ctx context.Context, ranges []KeyRange) error {
 		}
 		defer widen(0) //nolint:errcheck // the store has reported its failure
 	}
-	// Step 1: wait for older Pebble snapshots to close, because compactions keep the rows that are visible to them. The
-	// latest commit's snapshot stays open.
-	err := pollUntil(ctx, func() (bool, error) { return dbOf(s).Metrics().Snapshots.Count <= 1, s.failed() })
-	if err != nil {
-		return fmt.Errorf("an older view of the index is still open: %w", err)
-	}
-	// Step 2: compact the key ranges, which writes new sstables without the old rows.
-	p := tablePurge{store: s, ranges: slices.Clone(ranges)}
-	if err := s.guard(func() error { return p.run(ctx) }); err != nil {
+	// Step 1: compact the key ranges, which writes new sstables without the old rows.
+	if err := s.purgeTables(ctx, ranges); err != nil {
 		return err
 	}
-	// Step 3: replace the WAL and MANIFEST files, which may contain the rows or their keys too.
+	// Step 2: replace the WAL and MANIFEST files, which may contain the rows or their keys too.
 	obsoleteTables, logFiles, err := s.listStaleFiles()
 	if err != nil {
 		return err
@@ -85,7 +80,7 @@ func (s *store) purge(ctx context.Context, ranges []KeyRange) error {
 	if err := s.rotateLogFiles(ctx, logFiles); err != nil {
 		return err
 	}
-	// Step 4: wait until Pebble has deleted the sstables that the compaction has made obsolete.
+	// Step 3: wait until Pebble has deleted the sstables that the compaction has made obsolete.
 	holders := s.jobs.all() // a compaction keeps all tables that existed when it began
 	err = pollUntil(ctx, func() (bool, error) {
 		stillObsolete, _, err := s.listStaleFiles() // list again: an sstable that a compaction was still writing may be live by now
@@ -99,6 +94,23 @@ func (s *store) purge(ctx context.Context, ranges []KeyRange) error {
 		return fmt.Errorf("%v are still in use: %w", obsoleteTables, err)
 	}
 	return nil
+}
+
+// purgeTables rewrites the sstables that have dropped rows, or old rows in the ranges.
+func (s *store) purgeTables(ctx context.Context, ranges []KeyRange) error {
+	// Wait for older Pebble snapshots to close, because compactions keep the rows that are visible to them. The latest commit's
+	// snapshot stays open.
+	err := pollUntil(ctx, func() (bool, error) { return dbOf(s).Metrics().Snapshots.Count <= 1, s.failed() })
+	if err != nil {
+		return fmt.Errorf("an older view of the index is still open: %w", err)
+	}
+	err = pollUntil(ctx, func() (bool, error) { return s.isPurgingTables.CompareAndSwap(false, true), nil })
+	if err != nil {
+		return fmt.Errorf("another purge is still running: %w", err)
+	}
+	defer s.isPurgingTables.Store(false)
+	p := tablePurge{store: s, ranges: slices.Clone(ranges)}
+	return s.guard(func() error { return p.run(ctx) })
 }
 
 // rotateLogFiles makes Pebble rotate its WAL and MANIFEST until the given files are deleted. A MANIFEST can hold erased

@@ -152,6 +152,7 @@ func (x *Index) SyncRows() error {
 func (x *Index) DropRows(prefix []byte) error {
 	x.rowCache.beginDrop()
 	defer x.rowCache.endWrite()
+	defer x.store.hasUnflushedDrop.Store(true)
 	return writeRows(x, func(b *pebble.Batch) error {
 		return b.DeleteRange(rowKey(nil, prefix), rowsEnd(prefix), nil)
 	})

@@ -62,6 +62,16 @@ type store struct {
 	isOpen       atomic.Bool // pebble.Open has returned
 	// onCompactionWrite is called for each write of a compaction while Purge runs, and is nil otherwise.
 	onCompactionWrite atomic.Pointer[func()]
+	// spareBytes is Options.SpareBytes.
+	spareBytes func() int64
+	// purges is the number of running calls of Purge and CompactDropped.
+	purges atomic.Int32
+	// isFreeingSpace is set while CompactDropped runs.
+	isFreeingSpace atomic.Bool
+	// isPurgingTables is set while a tablePurge runs, and excludes a second one.
+	isPurgingTables atomic.Bool
+	// hasUnflushedDrop is true if the tombstone of a DropRows may be in no table yet.
+	hasUnflushedDrop atomic.Bool
 	// urgent is the function passed to HurryWhile, or nil.
 	urgent atomic.Pointer[func() bool]
 	// wroteRows is true if the WAL may contain unsynced rows.
@@ -154,7 +164,7 @@ func (s *store) open(opts *Options, memTable uint64) error {
 		Logger:                      pebbleLogger{s},
 		EventListener: &pebble.EventListener{
 			BackgroundError: func(err error) {
-				if !errors.Is(err, pebble.ErrCancelledCompaction) {
+				if !errors.Is(err, pebble.ErrCancelledCompaction) && !errors.Is(err, errNoSpace) {
 					s.fail(fmt.Errorf("pebble: background: %w", err))
 					time.Sleep(retryPause)
 				}
@@ -173,6 +183,7 @@ func (s *store) open(opts *Options, memTable uint64) error {
 	}
 	o.Experimental.CompactionScheduler = &s.compactions
 	s.separateRows = opts.SeparateRows
+	s.spareBytes = opts.SpareBytes
 	o.Experimental.SpanPolicyFunc = func(first []byte) (pebble.SpanPolicy, []byte, error) {
 		return pebble.SpanPolicy{}, s.tableEnd(first), nil
 	}

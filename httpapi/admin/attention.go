@@ -9,8 +9,8 @@ import (
 	"cairn/httpapi/request"
 )
 
-// readAttention handles GET /v1/attention. It returns only entries for the groups and projections that the caller may
-// see.
+// readAttention handles GET /v1/attention. It returns only entries for the groups, projections and tasks that the
+// caller may see.
 func (s *Service) readAttention(x *request.Exchange) error {
 	p := x.Params()
 	after := p.Text("after")
@@ -27,6 +27,9 @@ func (s *Service) readAttention(x *request.Exchange) error {
 	}
 
 	hidden := func(e *api.AttentionEntry) bool {
+		if e.Kind == api.AttentionTask { // an error may name the streams of other teams
+			return !x.Caller.MayReadAll()
+		}
 		if e.Projection != "" {
 			return !rows.MayRead(all.Catalogs[0], x.Caller, e.Projection) || !rows.MayRead(all.Catalogs[1], x.Caller, e.Projection)
 		}

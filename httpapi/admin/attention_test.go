@@ -5,7 +5,9 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
+	"cairn/cluster/membership"
 	"cairn/event"
 	"cairn/httpapi/apitest"
 	"cairn/internal/testutil/eventually"
@@ -85,4 +87,19 @@ func TestAttention_Decisions(t *testing.T) {
 	for _, decision := range []string{"parked/retry", "parked/drop", "pause", "resume"} {
 		w.Want(200, w.Post("/v1/groups/mailer/"+decision, `{}`))
 	}
+}
+
+// The failing tasks of all nodes are listed with their reasons, but only for callers who may read every stream.
+func TestAttention_Tasks(t *testing.T) {
+	n := apitest.NewNode()
+	n.FailingTasks = []membership.TaskFailure{
+		{Task: "build", Since: time.Now(), Error: "builds are paused"},
+		{Task: "removal-deadline", Since: time.Now(), Error: "erasure 7 is incomplete"},
+	}
+	ts := apitest.Serve(t, n)
+	ts.Get("/v1/attention").Check(t, 200, `"kind":"task"`, `"node":"node-9"`, `"task":"removal-deadline"`, `"reason":"erasure 7 is incomplete"`)
+	ts.Get("/v1/attention?limit=1").Check(t, 200, `"task":"build"`, `"next":`)
+	team := ts.Token(t, "team", event.Rights{Read: []string{"cart-*"}})
+	ts.Require()
+	ts.Get("/v1/attention", team).Check(t, 200, `{"entries":[]}`)
 }

@@ -10,7 +10,7 @@ func (s *Service) Routes() []request.Route {
 			ID: "readAttention", Summary: "List items that need manual intervention",
 			Description: "The `parked` entries of one consumer group stay on one page, even if they exceed `limit`.",
 			Params:      request.Lists(),
-			Responses:   []request.Response{{Status: 200, Form: "Attention", Text: "Items for the consumer groups and projections that the caller may see. The list may be a few seconds old."}},
+			Responses:   []request.Response{{Status: 200, Form: "Attention", Text: "Items for the consumer groups, projections and background tasks that the caller may see. The list may be a few seconds old."}},
 		},
 		{
 			Method: "GET", Path: "/readyz", Handle: s.ready, Traits: request.TakesParams | request.NoToken,

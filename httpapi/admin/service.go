@@ -5,6 +5,7 @@
 package admin
 
 import (
+	"context"
 	"net/http"
 	"sync/atomic"
 
@@ -12,6 +13,7 @@ import (
 	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 
+	"cairn/client/api"
 	"cairn/feature/attention"
 	"cairn/feature/work"
 	"cairn/fsm"
@@ -52,10 +54,11 @@ type Service struct {
 
 // New returns a Service for n.
 func New(n *request.Node, o Options, groups *work.Groups) *Service {
+	failingTasks := func(ctx context.Context) []api.FailingTask { return statusOf(n.Cluster.Status(ctx)).FailingTasks }
 	return &Service{
 		Node: n, options: o, fileRate: newRate(o.FileRate), snapshots: semaphore.NewWeighted(1),
 		allMetrics: withTokens(n, o.Metrics),
-		attention:  attention.Scanner{Reads: n.Reads, Groups: groups, Decisions: &n.Decisions, InTurn: n.Turns.Read},
+		attention:  attention.Scanner{Reads: n.Reads, Groups: groups, Decisions: &n.Decisions, InTurn: n.Turns.Read, FailingTasks: failingTasks},
 	}
 }
 

@@ -64,7 +64,8 @@ type Node struct {
 	Moved         []string
 	Size          int
 	Held          []bool
-	Busy          bool // append an event after every ReadIndex and Status call
+	FailingTasks  []membership.TaskFailure // those of the leader
+	Busy          bool                     // append an event after every ReadIndex and Status call
 }
 
 // NewNode returns a node whose log contains only the log-created event.
@@ -257,6 +258,7 @@ func (f *Node) Status(ctx context.Context) cluster.Status {
 	s.Members = []membership.Member{{
 		ID: "node-9~5f3a01bc", HTTP: "http://leader:7070", Role: membership.RoleLeader, Alive: true, Applied: f.Last(), Version: "test",
 	}}
+	f.Set(func() { s.Members[0].FailingTasks = f.FailingTasks })
 	return s
 }
 

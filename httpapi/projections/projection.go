@@ -298,6 +298,7 @@ type ProjectionStatus struct {
 	// These fields are set only while the generation is being built.
 	Rate              uint64             `json:"rate,omitzero"`
 	SecondsLeft       uint64             `json:"seconds_left,omitzero"`
+	Paused            bool               `json:"paused,omitzero"`
 	SlowestVoter      *api.BuildProgress `json:"slowest_voter,omitzero"`
 	UnreachableVoters []string           `json:"unreachable_voters,omitempty"`
 
@@ -331,7 +332,7 @@ func (s *Service) statusOf(c *projection.Catalog, name string, failures int) (Pr
 // skips the slow search for them.
 func (s *Service) generationStatus(g *projection.Generation, failures int) (ProjectionStatus, error) {
 	folded := s.Reads.Folds().Folded(g.ID)
-	estimate := rows.Estimate(folded)
+	estimate := rows.Estimate(folded, s.Reads.Folds().IsPaused(g))
 	rules := *g.Definition()
 	rules.Schemas = nil // the CLI of release 0.8 rejects a definition with this member
 	rules.Edition = 0   // likewise for 0.9
@@ -361,6 +362,7 @@ func (s *Service) generationStatus(g *projection.Generation, failures int) (Proj
 	} else {
 		status.Rate = estimate.Rate
 		status.SecondsLeft = estimate.SecondsLeft
+		status.Paused = estimate.Paused
 	}
 	if g.Live > 0 && g.Guarding() { // a live projection with guards is updated synchronously in Apply, so it never lags
 		status.Position = status.Head

@@ -66,6 +66,14 @@ func (b *ballast) resize(size, free int64) (held int64, err error) {
 	return b.sizeLocked(), b.useless
 }
 
+// size returns the total size of the files that exist.
+func (b *ballast) size() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.listLocked()
+	return b.sizeLocked()
+}
+
 // release removes one file. It returns false if there is none.
 func (b *ballast) release() bool {
 	b.mu.Lock()

@@ -19,6 +19,7 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -67,6 +68,21 @@ func (r Room) seen(free, reserve int64) Room {
 		Low:  free < reserve+slack(r.Low),
 		Full: free < reserve/2+slack(r.Full),
 	}
+}
+
+// TightBelow returns the free space below which background work must not add to the node's data. It exceeds the reserve, at which
+// appends stop, by more than the work that is already running may write.
+func (r Room) TightBelow() int64 { return r.Reserve + r.Reserve/2 }
+
+// IsTight reports whether less than TightBelow is free.
+func (r Room) IsTight() bool { return r.Free < r.TightBelow() }
+
+// Spare returns how much a temporary file may take without stopping appends. It is negative if they have stopped.
+func (r Room) Spare() int64 {
+	if r.Reserve == 0 { // the free space is unknown
+		return math.MaxInt64
+	}
+	return r.Free - r.Reserve - r.Reserve/8
 }
 
 // untilCheck returns the delay until the next check, based on how soon the reserve could be reached.
@@ -153,6 +169,12 @@ func (d *Disk) Room() Room {
 		return r
 	}
 	return r.seen(int64(usage.AvailBytes)+d.ballast.held.Load(), r.Reserve)
+}
+
+// IsExhausted reports whether too little is left for a start, even with the ballast. It may be called before Watch.
+func (d *Disk) IsExhausted() bool {
+	usage, err := d.options.FS.GetDiskUsage(d.options.Dir)
+	return err == nil && int64(usage.AvailBytes)+d.ballast.size() < min(startBytes, int64(usage.TotalBytes)/startPart)/2
 }
 
 // StopWaiting makes writes to a full disk fail rather than block. Call it at shutdown.

@@ -193,6 +193,9 @@ func (n *Node) start(ctx context.Context) error {
 func (n *Node) openData(context.Context) (err error) {
 	o := n.options
 	n.warnNoRoom(datadir.ReleaseEarlierSpace(o.FS, o.Dir))
+	if n.disk.IsExhausted() {
+		n.warnNoRoom(datadir.ReleasePreallocatedSpace(o.FS, o.Dir))
+	}
 	n.dir, err = datadir.Open(o.FS, o.Dir, datadir.Options{ID: o.ID, Version: fsm.SupportedVersion, Build: o.Stores.Build})
 	if err != nil {
 		return err
@@ -242,6 +245,7 @@ func (n *Node) openMachine(context.Context) error {
 		StreamCacheBytes: o.StreamCache,
 		Logger:           o.Logger,
 		OnFatal:          o.OnFatal,
+		Room:             n.disk.Room,
 		OpenFiles:        tables(openFiles()),
 		OpenSegments:     segments(openFiles()),
 		OnBirth:          n.adoptLog,
@@ -369,6 +373,12 @@ func (n *Node) startCluster(ctx context.Context) (err error) {
 	}
 	n.eraser = removal.StartEraser(erasing)
 	n.background = append(n.background, n.tasks.Start(task.Task{Name: "moved-aside", Step: newOldData(n).step, Every: task.Grace}))
+	n.background = append(n.background,
+		n.tasks.Start(task.Task{Name: "build", Step: n.reportPausedBuilds, Every: time.Second}),
+		n.tasks.Start(task.Task{
+			Name: "old-rows", Step: (&rowReclaimer{node: n}).step, Every: time.Second, MaxBackoff: 10 * time.Second,
+			StallAfter: 15 * time.Minute, // a compaction waits up to ten minutes for old views, and then names them itself
+		}))
 
 	n.leases = work.StartLeaseQueue(n.tasks, n.machine, n.cluster, dispatcher, n.dir.Server())
 	n.packer = startPacker(n.tasks, &packer{machine: n.machine, cluster: n.cluster, room: n.disk.Room, hurry: n.eraser.IsOverdue, logger: o.Logger})

@@ -162,6 +162,10 @@ func ReleaseEarlierSpace(fs vfs.FS, path string) (err error) {
 	return err
 }
 
+// ReleasePreallocatedSpace releases the unused end of the node's own Raft log, for a start on a disk that is completely full. It
+// must precede Open.
+func ReleasePreallocatedSpace(fs vfs.FS, path string) error { return trimRaftLog(fs, path) }
+
 // trimRaftLog deallocates the unused end of a data directory's Raft log. It keeps all entries, which may be the last copy of
 // events. It skips a directory that it cannot lock, because another process may be writing to it.
 func trimRaftLog(fs vfs.FS, dir string) error {

@@ -105,7 +105,7 @@ func slowestNode(p *client.Projection) client.BuildProgress {
 	if p.SlowestVoter != nil {
 		return *p.SlowestVoter
 	}
-	return client.BuildProgress{Progress: p.Progress, Rate: p.Rate, SecondsLeft: p.SecondsLeft}
+	return client.BuildProgress{Progress: p.Progress, Rate: p.Rate, SecondsLeft: p.SecondsLeft, Paused: p.Paused}
 }
 
 // buildLine describes a build by its slowest voter, because that voter determines when the generation goes live.
@@ -119,6 +119,8 @@ func buildLine(p *client.Projection) string {
 		line += fmt.Sprintf(", %s left", time.Duration(slowest.SecondsLeft)*time.Second)
 	}
 	switch {
+	case slowest.Paused:
+		line += ", " + pausedText(slowest.Node)
 	case slowest.Progress == 1:
 		line += ", waiting for activation"
 	case slowest.Node != "":
@@ -128,6 +130,11 @@ func buildLine(p *client.Projection) string {
 		line += "; no response from " + strings.Join(p.UnreachableVoters, ", ")
 	}
 	return words.Printable(line)
+}
+
+// pausedText explains why a node has paused a build. node is "" for the responding one.
+func pausedText(node string) string {
+	return fmt.Sprintf("paused until %s has more free disk space", cmp.Or(node, "the node"))
 }
 
 // percent rounds a share with four decimal places down, so that an unfinished build never shows 100 %.

@@ -12,12 +12,14 @@ import { at, count, distance, number } from "./words.js";
 /**
  * @typedef {{ kind: string, group: string, cause: string, reason?: string, events: number, first?: string, last?: string,
  *   last_worker?: { name: string, time: string }, streams?: string[], holding?: boolean,
- *   projection: string, rows?: import("./parked.js").Failed, failure?: import("./projection.js").Failure, ofProcesses?: boolean }} Entry
+ *   projection: string, rows?: import("./parked.js").Failed, failure?: import("./projection.js").Failure, ofProcesses?: boolean,
+ *   node?: string, task?: string }} Entry
  *   ofProcesses: its group runs processes
  */
 
 /** Returns a key that stays the same while an entry's counts change. @param {Entry} entry */
-export const keyOf = ({ kind, group, projection, cause }) => `${kind} ${group ?? projection} ${cause ?? ""}`;
+export const keyOf = ({ kind, group, projection, node, cause, task }) =>
+  `${kind} ${group ?? projection ?? node} ${cause ?? task ?? ""}`;
 
 /**
  * @param {Entry} entry
@@ -27,6 +29,7 @@ export const keyOf = ({ kind, group, projection, cause }) => `${kind} ${group ??
  */
 export function entryItem(entry, mayAct, retry, changed) {
   if (entry.kind === "stopped") return stopped(entry);
+  if (entry.kind === "task") return failingTask(entry);
   if (entry.kind === "failed") return failed(entry);
   return entry.kind === "parked" ? parked(entry, mayAct, retry, changed) : waiting(entry, mayAct, changed);
 }
@@ -34,6 +37,24 @@ export function entryItem(entry, mayAct, retry, changed) {
 /** @param {boolean} isBad @param {import("./dom.js").Child[]} text @param {...import("./dom.js").Child} buttons */
 const item = (isBad, text, ...buttons) =>
   h("li", { class: isBad && "bad" }, h("div", null, text), h("p", { class: "buttons" }, buttons));
+
+/** Headlines for the tasks whose only job is to report a wait. @type {Record<string, string>} */
+const headlines = { build: "builds are paused", "removal-deadline": "an erasure or deletion is overdue" };
+
+/** Renders a background task that keeps failing, or that waits for an operator. @param {Entry} entry */
+function failingTask({ node, task = "", reason = "", first = "" }) {
+  return item(true, [
+    h("span", { class: "type" }, h("bdi", null, node), `: ${headlines[task] ?? `the task ${task} is failing`}`),
+    h("p", { class: "reason" }, long(reason, 2000)),
+    h(
+      "p",
+      { class: "note" },
+      "Reported ",
+      h("time", { datetime: first }, distance(first)),
+      ". The node continues by itself once the cause is fixed.",
+    ),
+  ]);
+}
 
 /** Renders a group that is paused or has no worker. @param {Entry} entry @param {boolean} mayAct @param {() => void} changed */
 function waiting({ kind, group, events, first, last_worker: last, ofProcesses }, mayAct, changed) {
