@@ -161,7 +161,7 @@ func (s *scanner) addEvent(chunk *Chunk, target int, stored *event.Event) error 
 		return s.addFailure(target, e, err, s.Catalog.Stranded(g, e)...)
 	}
 	if keyErr := s.router.Route(g, upcast); keyErr != nil {
-		if err := s.addFailure(target, e, keyErr, ""); err != nil {
+		if err := s.addFailure(target, e, keyErr, g.FailureKey(e)); err != nil {
 			return err
 		}
 	}

@@ -195,6 +195,9 @@ func (p *Projection) StepInto(t *Transition, state []byte, in *Input, guards boo
 	if !typeRules.folds() && (!guards || len(typeRules.guards) == 0) {
 		return nil, nil
 	}
+	if in.parts.err != nil {
+		return nil, in.parts.err
+	}
 	if err := in.budget.spend(2 * textSteps(state)); err != nil { // for reading the state and writing the next one
 		return nil, err
 	}

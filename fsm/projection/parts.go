@@ -3,6 +3,7 @@ package projection
 import (
 	"fmt"
 
+	"cairn/event"
 	"cairn/fsm/projection/expr"
 )
 
@@ -21,7 +22,8 @@ type parts struct {
 	all   expr.Value  // list of all parts
 	at    int         // index of part in all
 	part  expr.Value
-	count int // number of parts
+	count int   // number of parts
+	err   error // why the event could not be split, if that stops its row; see Generation.Key
 }
 
 // share returns the step limit for one part.
@@ -29,6 +31,26 @@ func (p *parts) share() int { return partsSteps / max(p.count, 1) }
 
 // Parted reports whether an event may have several parts, and so belong to several rows.
 func (p *Projection) Parted() bool { return len(p.def.Parts) > 0 }
+
+// Key is Projection.Key, but assigns an event that cannot be split to the row in FailureKey, if there is one. Applying the event
+// to that row then fails.
+func (g *Generation) Key(in *Input) (key string, ok bool, err error) {
+	key, ok, err = g.Projection.Key(in)
+	if err == nil || g.FailureKey(in.event) == "" || !g.rulesOf(in.event.Type).folds() {
+		return key, ok, err
+	}
+	in.parts.err = err
+	return g.FailureKey(in.event), true, nil
+}
+
+// FailureKey returns the row that e stops if its key or its parts cannot be computed, or "" if that is unknown. A failure
+// without a row would outlive a deletion of the stream, with the values that its reason quotes.
+func (g *Generation) FailureKey(e *event.Event) string {
+	if g.byStream && g.firstVersion >= event.ClusterVersionStreamFailures {
+		return e.Stream
+	}
+	return ""
+}
 
 // NextPart advances to the event's next part and reports whether there is one. Key must have been called for the
 // current part. It always returns false for projections that do not split events.

@@ -24,6 +24,7 @@ type Router struct {
 }
 
 // Route sets r.Keys for an upcast event. It returns the first error from computing a key, which does not affect other parts.
+// That error stops the row in Generation.FailureKey.
 func (r *Router) Route(g *Generation, e *event.Event) (keyErr error) {
 	r.Keys = r.Keys[:0]
 	r.parts = r.parts[:0]
@@ -36,7 +37,7 @@ func (r *Router) Route(g *Generation, e *event.Event) (keyErr error) {
 	}
 	r.in.selectFor(g.Projection, e, rules, &rules.keyNeeds, &r.payload)
 	for more := true; more; more = r.in.NextPart() {
-		key, ok, err := g.Key(r.in)
+		key, ok, err := g.Projection.Key(r.in)
 		if err != nil {
 			keyErr = cmp.Or(keyErr, err)
 		}

@@ -64,8 +64,8 @@ func (p *Projection) ValueOf(s *State) (_ expr.Value, err error) {
 
 // Violated evaluates the guards for an event, like Step. in must come from Input.Select.
 func (p *Projection) Violated(s *State, in *Input) (*Violation, error) {
-	if len(in.rules.guards) == 0 {
-		return nil, nil
+	if len(in.rules.guards) == 0 || in.parts.err != nil {
+		return nil, in.parts.err
 	}
 	value, err := p.ValueOf(s)
 	if err != nil {
@@ -76,6 +76,9 @@ func (p *Projection) Violated(s *State, in *Input) (*Violation, error) {
 
 // Advance is like Step without guards. in must come from Input.Select or Input.Unpack. An error leaves s unchanged.
 func (p *Projection) Advance(s *State, in *Input) (changed bool, err error) {
+	if in.parts.err != nil {
+		return false, in.parts.err
+	}
 	if in.rules.when == nil && (in.rules.ends == nil || !s.Exists()) {
 		return false, nil
 	}

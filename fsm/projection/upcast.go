@@ -180,7 +180,10 @@ func (c *Catalog) Stranded(g *Generation, e *event.Event) (keys []string) {
 
 	in := NewInput(e)
 	for more := true; more; more = in.NextPart() {
-		key, _, _ := g.Key(in)
+		key, _, err := g.Key(in)
+		if err != nil {
+			key = g.FailureKey(e)
+		}
 		if !slices.Contains(keys, key) {
 			keys = append(keys, key)
 		}
