@@ -17,8 +17,20 @@ import (
 // defaults, so one more form holds the stored values from which the others were converted.
 //
 // An earlier extract records only the fields that were present. The others follow from the rules for which it was made.
+//
+// Catalog.Extract makes an extract once, on the leader. Every later fold of the event then takes these steps:
+//
+//  1. fold.WithExtract reads the extract, and FromExtract decides whether it applies to the generation at all.
+//  2. FromExtract tries the forms, first those in the version that the generation receives. It uses another form only if
+//     startFrom finds that converting it gives the same values as converting the stored event would.
+//  3. convertForm converts the form field by field. It succeeds if that determines every field that the rules read.
+//  4. Catalog.Upcast passes a sufficient extract to the rules, and stops the row for an insufficient one.
+//
+// The scripts in testdata/retained are worked cases, which TestRetained_Scripts in package fsm runs. Begin with fields.txt. Rows
+// depend on every decision here, so a change needs a new cluster version.
 
-// These values of Event.Schema mark the results of FromExtract. They continue those of ExtractSchema.
+// FromExtract returns its verdict in Event.Schema, which Upcast examines next. These values continue those of ExtractSchema, so
+// no stored event has one.
 const (
 	sufficientExtract   = event.BeforeSchemas - maxSchemas - 1
 	insufficientExtract = event.BeforeSchemas - maxSchemas - 2
