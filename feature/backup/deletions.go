@@ -250,11 +250,6 @@ func (c *copying) mustOmitPayload(e *event.Event) (omit bool, err error) {
 		isStreamDeleted := history.finalDeletions[e.Stream].isWholeStream
 		brokenProjection = fold.UncoveredProjection(history.catalogAtRestore, history.permits[permitIndex].catalog, e, isStreamDeleted)
 	}
-	for _, reduction := range history.reductions {
-		if brokenProjection == "" && reduction.events.Has(e.Position) {
-			brokenProjection = fold.UncoveredProjection(history.catalogAtRestore, reduction.catalog, e, true /* ended */)
-		}
-	}
 
 	if unexplained && c.wipedByLogID != "" && !c.WithoutLost {
 		return false, &UncoveredError{Stream: e.Stream, WipedBy: c.wipedByLogID}

@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"maps"
 	"slices"
 
@@ -31,6 +32,7 @@ func (c *copying) appendExtracts(ctx context.Context) error {
 
 	lacking := map[uint64]event.Extract{} // by position of the deleted event
 	var extracted *positions.Set          // the events of which the backup has an extract
+	var reduced *positions.Set            // the events whose extracts may have lost fields after the restore point
 	var lostBatchPosition uint64          // the last '$extracts' event that was wiped although the backup's log has not erased it
 	err := eachEvent(ctx, c.FromFS, c.From, c.manifest, func(e *event.Event) error {
 		if !event.IsExtraction(e) {
@@ -51,6 +53,9 @@ func (c *copying) appendExtracts(ctx context.Context) error {
 			}
 		}
 		extracted = extracted.With(inBatch)
+		if e.Position > c.restorePosition && isReduction(e) {
+			reduced = reduced.With(inBatch)
+		}
 		return err
 	})
 	if err != nil {
@@ -61,7 +66,12 @@ func (c *copying) appendExtracts(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	for _, reduction := range c.deletionHistory.reductions {
+		reduced = reduced.With(reduction.events.Members())
+	}
 	var extracts []event.Extract
+	var insufficient []uint64
+	streamEnds := c.deletionHistory.streamEnds()
 	for _, position := range slices.Sorted(maps.Keys(lacking)) {
 		if !removals.Deletions.IsWipeable(position) {
 			continue
@@ -70,7 +80,17 @@ func (c *copying) appendExtracts(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if extract, ok := c.deletionHistory.catalogAtRestore.KnownForms(lacking[position], deleted.Type); ok {
+		extract, isKnown := c.deletionHistory.catalogAtRestore.KnownForms(lacking[position], deleted.Type)
+		brokenProjection := ""
+		if reduced.Has(position) {
+			brokenProjection = c.deletionHistory.projectionBrokenByReduction(&deleted, &extract, isKnown, position < streamEnds[deleted.Stream])
+		}
+		switch {
+		case brokenProjection != "" && !c.WithoutLost:
+			return &UncoveredError{Projection: brokenProjection, Stream: deleted.Stream, LacksExtract: true}
+		case brokenProjection != "":
+			insufficient = append(insufficient, position)
+		case isKnown:
 			extracts = append(extracts, extract)
 		}
 	}
@@ -86,8 +106,31 @@ func (c *copying) appendExtracts(ctx context.Context) error {
 			return err
 		}
 	}
+	lost = slices.Sorted(slices.Values(slices.Concat(lost, insufficient)))
 	c.lostPayloadCount += len(lost)
 	return c.appendErasure(lost)
+}
+
+// isReduction reports whether the '$extracts' event e replaces larger extracts. The erasure of those may be missing from the backup.
+func isReduction(e *event.Event) bool {
+	var body struct {
+		Through uint64 `json:"through"`
+	}
+	return json.Unmarshal(e.Data, &body) == nil && body.Through > 0 // the caller reports a malformed event
+}
+
+// projectionBrokenByReduction returns a projection at the restore point that needs more of e than its reduced extract x has, or "".
+// isKnown is the result of KnownForms.
+func (d *deletionHistory) projectionBrokenByReduction(e *event.Event, x *event.Extract, isKnown, isStreamDeleted bool) string {
+	if !isKnown {
+		return fold.ProjectionNeedingMore(d.catalogAtRestore, e, nil, isStreamDeleted)
+	}
+	for _, reduction := range d.reductions {
+		if !x.Described && reduction.events.Has(e.Position) { // x does not tell a removed field from an absent one
+			return fold.UncoveredProjection(d.catalogAtRestore, reduction.catalog, e, isStreamDeleted)
+		}
+	}
+	return fold.ProjectionNeedingMore(d.catalogAtRestore, e, x, isStreamDeleted)
 }
 
 // recoverExtracts takes from later logs the extracts that projections need of the wiped events before a position, except for
