@@ -546,3 +546,60 @@ func TestReplay_ExtractsMatchEvents(t *testing.T) {
 		}
 	})
 }
+
+// New extracts have no field to spare. Once a projection is deleted, their reduction changes no record of the others.
+func TestReduction_KeepsRecords(t *testing.T) {
+	sample.Checks(t, 15)
+	reductions := 0
+	check := func(t *rapid.T) {
+		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 7))
+		m, l := anyReplayHistory(t, rng, false)
+		commit := func(c event.Command) { Decided(t, m, l.Add(c)) }
+		remove := func(name string) {
+			commit(SystemCommand(t, event.StreamProjections, event.TypeProjectionDeleted, event.ProjectionDeleted{Name: name}))
+		}
+		reduce := func() (commands int) {
+			var r removal.ExtractReducer
+			err := errors.Join(r.Observe(m.Machine, m.Time(), 0), r.Step(t.Context(), m.Machine, time.Hour, func(all []event.Command) error {
+				commands = len(all)
+				for _, c := range all {
+					commit(c)
+				}
+				return nil
+			}))
+			if err != nil {
+				t.Fatal(err)
+			}
+			return commands
+		}
+		for _, name := range m.Catalog().Names() {
+			if g := m.Catalog().Newest(name); g.Live == 0 || m.Catalog().HasErased(g) {
+				remove(name) // it would hold the deletions back
+			}
+		}
+		Define(t, l, m, "amounts", `{"key":"'all'","when":{"*":"{'amount': event.data.?amount.orValue(0)}"}}`)
+		Define(t, l, m, "texts", `{"key":"'all'","when":{"*":"{'lines': size(event.data.lines), 'text': has(event.data.text)}"}}`)
+		AnyDeletion(t, l, m, replayStreams...)
+		PermitDeletionWipes(t, l, m, func() {})
+		if commands := reduce(); commands > 0 {
+			t.Fatalf("got %d commands for new extracts, want none", commands)
+		}
+
+		remove(oneOf(rng, m.Catalog().Names()...))
+		through := m.Position()
+		before := map[*projection.Generation]records{}
+		for _, g := range m.Catalog().Generations() {
+			before[g] = referenceRecords(t, m, g, through)
+		}
+		reductions += min(reduce(), 1)
+		for g, want := range before {
+			if !maps.EqualFunc(referenceRecords(t, m, g, through), want, bytes.Equal) {
+				t.Fatalf("the reduction has changed the records of %s", g.Definition().Canonical())
+			}
+		}
+	}
+	sample.CheckUntil(t, check, func() bool { return reductions >= 3 })
+	if reductions < 3 {
+		t.Errorf("%d histories had a reduction, want at least 3", reductions)
+	}
+}

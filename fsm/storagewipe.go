@@ -292,8 +292,8 @@ func (s *Storage) PurgeRows(ctx context.Context, through, replacementCount uint6
 }
 
 // DropDeletedRowHistory deletes the historical states of projection rows whose streams were deleted, for the deletions
-// permitted up to position through. It returns false, and must be called again, if a projection has not reached that
-// position yet.
+// permitted up to position through. It returns false, and must be called again, if a projection of those
+// streams has not reached that position yet.
 func (s *Storage) DropDeletedRowHistory(ctx context.Context, through uint64, scope RowScope) (done bool, err error) {
 	img, err := s.core.acquireImage()
 	if err != nil {
@@ -306,13 +306,10 @@ func (s *Storage) DropDeletedRowHistory(ctx context.Context, through uint64, sco
 	done = true
 	drop := func(deletion *event.StreamsDeleted) error {
 		for _, g := range s.core.Catalog().Generations() {
-			if !g.ByStream() { // only a projection with one row per stream loses rows
+			if !fold.MayHaveRows(g, deletion) {
 				continue
 			}
-			// Apply itself keeps a live projection with guards up to date. The others are updated in the background, and
-			// may lag.
-			foldedByApply := g.Live > 0 && g.Guarding()
-			if !foldedByApply && s.folds.Folded(g.ID).Position < through {
+			if s.lags(g, through) {
 				done = false
 			} else if err := fold.DropRowHistory(img.index, v.Deletions, g, deletion); err != nil {
 				return err
@@ -327,6 +324,22 @@ func (s *Storage) DropDeletedRowHistory(ctx context.Context, through uint64, sco
 		err = img.eachUnpurgedDeletion(ctx, v, through, drop)
 	}
 	return done && err == nil, err
+}
+
+// lags reports whether g has yet to process the log up to a position. Apply itself keeps a live projection with guards up to date.
+func (s *Storage) lags(g *projection.Generation, position uint64) bool {
+	foldedByApply := g.Live > 0 && g.Guarding()
+	return !foldedByApply && s.folds.Folded(g.ID).Position < position
+}
+
+// LaggingGeneration returns a generation for which DropDeletedRowHistory waits because of a deletion, or nil.
+func (s *Storage) LaggingGeneration(deletion *event.StreamsDeleted, through uint64) *projection.Generation {
+	for _, g := range s.core.Catalog().Generations() {
+		if fold.MayHaveRows(g, deletion) && s.lags(g, through) {
+			return g
+		}
+	}
+	return nil
 }
 
 // NextErasureToPermit returns the latest erasure that is ready for a wipe permit, because no projection needs its payloads

@@ -12,6 +12,16 @@ type DeletionPlan struct {
 	Timers  uint64   `json:"timers,omitzero"`   // Number of timers that have finished without firing, and would lose their events. A truncation does not count them.
 
 	Processes *NeedingProcesses `json:"processes,omitzero"` // Workflows that depend on the events. Omitted if there are none.
+	Retained  []RetainedFields  `json:"retained,omitempty"` // The fields of the events that would stay on disk.
+}
+
+// RetainedFields lists the fields of deleted events that stay on disk, so that a projection's rows can be rebuilt. An erasure
+// removes them.
+type RetainedFields struct {
+	Projection string `json:"projection"`
+	// Top-level fields such as `data.customer` or `meta.user`. Each is retained whole, with all its nested values.
+	Fields      []string `json:"fields,omitempty"`
+	WholeEvents bool     `json:"whole_events,omitzero"` // The projection retains all data and metadata of some events.
 }
 
 // Deletion is the result of deleting or truncating a stream.
@@ -34,6 +44,7 @@ type PrefixDeletion struct {
 	Timers  uint64   `json:"timers,omitzero"`            // Number of timers that have finished without firing, and would lose their events.
 
 	Processes *NeedingProcesses `json:"processes,omitzero"` // Workflows that depend on the events. Omitted if there are none.
+	Retained  []RetainedFields  `json:"retained,omitempty"` // The fields of the events that would stay on disk.
 }
 
 // NeedingProcesses is a summary of the unfinished workflow instances (processes) that depend on data that a deletion or

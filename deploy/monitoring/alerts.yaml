@@ -326,7 +326,8 @@ groups:
           description: >-
             `cairn cluster status` and the node's log show the error. The task's work, such as completing erasures or firing timers,
             is delayed. The node keeps retrying, so it needs no restart after you have fixed the cause. If the error is "no progress",
-            check the node's disks and its archive, and restart the node if they work.
+            check the node's disks and its archive, and restart the node if they work. The task `removal-deadline` reports an overdue
+            erasure or deletion with its reason, and `build` reports projections that are paused for lack of disk space.
           runbook: docs/watch.md#cairntaskfailing
 
       - alert: CairnCertificateExpires

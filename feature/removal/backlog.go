@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"cairn/event"
 	"cairn/fsm"
 	"cairn/fsm/removed"
 	"cairn/internal/watchdog"
@@ -126,53 +125,4 @@ func (b *backlog) count(ctx context.Context, m *fsm.Machine, through uint64) err
 		}
 	}
 	return nil
-}
-
-// DeletedDataAge returns the age in seconds of the oldest deletion whose payloads may still be in this node's files, or 0 if
-// there is none or it cannot be read.
-func (eraser *Eraser) DeletedDataAge() float64 {
-	if eraser.machine.Deletions() == nil {
-		return 0
-	}
-	storage := eraser.machine.Storage()
-	sweptPosition := storage.SweptPosition()
-	if s := eraser.sweep.Load(); s.fileSet == eraser.currentFileSet() { // the sweep may be waiting only for the archive
-		sweptPosition = max(sweptPosition, s.locallyWipedPosition)
-	}
-	wipedPosition := storage.ReclaimedThrough(storage.PurgedThrough(sweptPosition))
-
-	v := eraser.machine.View(0)
-	defer v.Close()
-	var waiting []uint64
-	position, ok := v.Deletions.Next(eraser.firstUnpermitted.Load())
-	for ; ok && v.Deletions.IsPermitted(position); position, ok = v.Deletions.Next(position + 1) {
-		eraser.firstUnpermitted.Store(position + 1)
-	}
-	if ok {
-		waiting = append(waiting, position)
-	}
-	if position, ok := v.Deletions.NextPermit(wipedPosition + 1); ok {
-		waiting = append(waiting, deletionsOfPermit(v, position)...)
-	}
-	if len(waiting) == 0 {
-		return 0
-	}
-	oldest, err := v.Event(slices.Min(waiting))
-	if err != nil {
-		return 0
-	}
-	return time.Duration(max(1, eraser.cluster.LogTime()-oldest.Time)).Seconds()
-}
-
-// deletionsOfPermit returns the positions of the deletions that a wipe permit lists, or nil if it cannot be read.
-func deletionsOfPermit(v *fsm.View, position uint64) []uint64 {
-	e, err := v.Event(position)
-	if err != nil {
-		return nil
-	}
-	permit, err := event.DecodeRelease(&e)
-	if err != nil {
-		return nil
-	}
-	return permit.Deletions
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"cairn/client/api"
 	"cairn/event"
 	"cairn/fsm"
 	"cairn/fsm/fold"
@@ -25,10 +26,11 @@ type DeletePlan struct {
 	StreamCount int    // number of streams that have something to delete
 	EventCount  uint64 // number of events to delete
 
-	// DescribeDeletion sets the following three fields.
-	PayloadBytes           int64    // total size of the events' data and metadata
-	ProjectionsKeepingRows []string // projections whose rows retain the effects of the deleted events
-	ProjectionsLosingRows  []string // projections whose per-stream rows are removed with the streams
+	// DescribeDeletion sets the following four fields.
+	PayloadBytes           int64                // total size of the events' data and metadata
+	ProjectionsKeepingRows []string             // projections whose rows retain the effects of the deleted events
+	ProjectionsLosingRows  []string             // projections whose per-stream rows are removed with the streams
+	Retained               []api.RetainedFields // the fields that stay on disk for ProjectionsKeepingRows
 
 	parts []deletionPart
 	// A timer (a scheduled append) that has fired still holds a copy of its events, which the deletion removes too.
@@ -244,8 +246,8 @@ func (p *DeletePlan) Commands(history event.History, requester, expiredCategory 
 	return commands, nil
 }
 
-// DescribeDeletion reads the events to delete, and sets the plan's PayloadBytes, ProjectionsKeepingRows and
-// ProjectionsLosingRows.
+// DescribeDeletion reads the events to delete, and sets the plan's PayloadBytes, ProjectionsKeepingRows,
+// ProjectionsLosingRows and Retained.
 func DescribeDeletion(ctx context.Context, m fsm.Reader, p *DeletePlan) error {
 	v := m.View(0).WithDeleted() // the events may have been deleted since planning
 	defer v.Close()
@@ -256,7 +258,9 @@ func DescribeDeletion(ctx context.Context, m fsm.Reader, p *DeletePlan) error {
 		}
 	}
 
-	generations := m.Catalog().Generations()
+	catalog := m.Catalog()
+	generations := catalog.Generations()
+	described := map[eventShape]bool{}
 	for i := range p.parts {
 		for j := range p.parts[i].Streams {
 			d := &p.parts[i].Streams[j]
@@ -276,6 +280,9 @@ func DescribeDeletion(ctx context.Context, m fsm.Reader, p *DeletePlan) error {
 				for _, g := range generations {
 					if g.Matches(&e) && !g.Unseen.Has(position) { // Unseen has the events that were deleted before g was defined
 						p.noteProjection(g, whole[d.Stream])
+						if !g.ByStream() || !whole[d.Stream] {
+							p.noteRetained(catalog, g, &e, described)
+						}
 					}
 				}
 			}
@@ -322,5 +329,21 @@ func (p *DeletePlan) noteProjection(g *projection.Generation, whole bool) {
 		p.ProjectionsLosingRows = addName(p.ProjectionsLosingRows, g.Name)
 	} else {
 		p.ProjectionsKeepingRows = addName(p.ProjectionsKeepingRows, g.Name)
+	}
+}
+
+// eventShape is what determines the fields that a generation retains of an event.
+type eventShape struct {
+	generation       uint64
+	typ, contentType string
+	schema           uint32
+}
+
+// noteRetained adds the fields that g retains of e, unless an event of the same shape is already described.
+func (p *DeletePlan) noteRetained(c *projection.Catalog, g *projection.Generation, e *event.Event, described map[eventShape]bool) {
+	shape := eventShape{g.ID, e.Type, e.ContentType, e.Schema}
+	if !described[shape] && !e.Erased {
+		described[shape] = true
+		p.Retained = withRetained(p.Retained, g.Name, c.RetainedFields(g, e))
 	}
 }

@@ -61,7 +61,9 @@ type Eraser struct {
 	wipeDeadline time.Duration // see EraserOptions
 	reclaimer    *reclaimer
 
-	firstUnpermitted atomic.Uint64 // all deletions before this position have a wipe permit; a cache for DeletedDataAge
+	firstUnpermitted atomic.Uint64 // all deletions before this position have a wipe permit; a cache for oldestDeletion
+	reductionDueTime atomic.Int64  // log time since which a reduction of extracts has waited for erasures, or 0
+	overdueLoop      *task.Loop
 
 	sweep     atomic.Pointer[sweep] // never nil; only the loop goroutine replaces it
 	permitErr atomic.Pointer[error] // why the last step proposed no wipe permit; points to nil if nothing prevented one
@@ -129,11 +131,14 @@ func StartEraser(o EraserOptions) *Eraser {
 		Name:       "erasure", Step: eraser.step, Wait: task.WhileIdle(eraser.machine.SystemChanged, idle), Every: eraserInterval, MaxBackoff: 5 * time.Second,
 	})
 	eraser.reclaimer.start(o.Tasks)
+	overdue := &overdueReporter{eraser: eraser}
+	eraser.overdueLoop = o.Tasks.Start(task.Task{Name: "removal-deadline", Step: overdue.step, Every: time.Second})
 	return eraser
 }
 
 // Close stops the eraser's goroutines and waits for them.
 func (eraser *Eraser) Close() {
+	eraser.overdueLoop.Close()
 	eraser.Loop.Close()
 	eraser.reclaimer.loop.Close()
 }

@@ -32,6 +32,8 @@ func (remover *Remover) ExpiryRule(ctx context.Context, rule removed.ExpiryRule,
 	}
 	if rule.Set > 0 {
 		answer.Set = time.Unix(0, rule.Set).UTC()
+	} else {
+		answer.Retained = retainedByExpiry(remover.Reads.Catalog(), rule.Category)
 	}
 	for _, reason := range slices.Sorted(maps.Keys(found.Waits)) {
 		answer.Waiting = append(answer.Waiting, api.ExpiryWaiting{Group: reason, Streams: found.Waits[reason]})
@@ -51,7 +53,7 @@ func (remover *Remover) HeldSpace(ctx context.Context) ([]api.ExpirySpace, error
 	}
 	all := []api.ExpirySpace{}
 	for _, name := range slices.Sorted(maps.Keys(found.BlockedByProjection)) {
-		all = append(all, api.ExpirySpace{Projection: name, Deletions: found.BlockedByProjection[name]})
+		all = append(all, api.ExpirySpace{Projection: name, Deletions: found.BlockedByProjection[name], Reason: found.Reasons[name]})
 	}
 	return all, nil
 }

@@ -3,6 +3,7 @@ package removal
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"cairn/event"
@@ -106,4 +107,25 @@ func (planner *Planner) SetMaxEvents(n int) { planner.maxEvents = n }
 
 func (s *ExpirySearch) Advance(ctx context.Context, now int64, clock func() time.Time) (ExpiryStep, error) {
 	return s.advance(ctx, now, clock)
+}
+
+var (
+	FindPermitCandidatesWithin = findPermitCandidates
+	RetainedByExpiry           = retainedByExpiry
+	ErasureWait                = erasureWait
+)
+
+func (eraser *Eraser) Overdue(ctx context.Context) error {
+	return (&overdueReporter{eraser: eraser}).check(ctx)
+}
+func (eraser *Eraser) Reduce(ctx context.Context) error { return eraser.reduceExtracts(ctx) }
+func (eraser *Eraser) ReductionDueTime() *atomic.Int64  { return &eraser.reductionDueTime }
+
+// OverdueAfter returns the result of the reporter's first step, and that of a step once the overdue removal has lasted for d.
+func (eraser *Eraser) OverdueAfter(ctx context.Context, d time.Duration) (first, later error) {
+	r := &overdueReporter{eraser: eraser}
+	first = r.step(ctx)
+	r.since = r.since.Add(-d)
+	r.checkTime = r.checkTime.Add(-d)
+	return first, r.step(ctx)
 }

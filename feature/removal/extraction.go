@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -12,6 +13,7 @@ import (
 	"cairn/fsm"
 	"cairn/fsm/fold"
 	"cairn/fsm/projection"
+	"cairn/fsm/projection/schema"
 )
 
 // Projection rows retain the effects of deleted events. Before the payloads are wiped, the leader therefore copies the
@@ -39,16 +41,17 @@ type extractor struct {
 	generations         []*projection.Generation
 	fieldsReadCache     map[string]*projection.Reads // caches which fields are read, by event type and set of projections
 	recordsAbsentFields bool                         // the cluster version lets an extract record which fields were absent
+	maxBytes            int                          // see maxExtractBytesPerDeletion
 
 	extracts     []event.Extract
-	extractBytes int             // total size of the copied fields in found
-	blockers     map[string]bool // names of the projections that need the full payloads of the current deletion
+	extractBytes int               // total size of the copied fields in found
+	blockers     map[string]string // by projection: why it needs the full payloads of the current deletion, as a predicate
 }
 
 // addDeletion makes the extracts of the events of one deletion. If any projection needs the full payloads, it keeps none of
 // those extracts, and records the projection in x.blockers.
 func (x *extractor) addDeletion(ctx context.Context, body *event.StreamsDeleted) error {
-	x.blockers = map[string]bool{}
+	x.blockers = map[string]string{}
 	countBefore := len(x.extracts)
 	bytesBefore := x.extractBytes
 	for i := range body.Streams {
@@ -67,11 +70,11 @@ func (x *extractor) addDeletion(ctx context.Context, body *event.StreamsDeleted)
 		}
 		events := fsm.Selection{Filter: event.Filter{Stream: deleted.Stream}, After: positions[0] - 1, Before: positions[len(positions)-1] + 1}
 		err = x.view.Each(ctx, events, func(e *event.Event) (bool, error) {
-			x.addEvent(e, dependents)
-			if x.extractBytes-bytesBefore > maxExtractBytesPerDeletion {
-				x.markBlockers(dependents)
+			readers, err := x.addEvent(e, dependents)
+			if x.extractBytes-bytesBefore > x.maxBytes {
+				x.markBlockers(readers, fmt.Sprintf("reads more than %d MiB of one deletion", x.maxBytes>>20))
 			}
-			return len(x.blockers) == 0, nil
+			return len(x.blockers) == 0, err
 		})
 		if err != nil {
 			return err
@@ -86,9 +89,55 @@ func (x *extractor) addDeletion(ctx context.Context, body *event.StreamsDeleted)
 }
 
 // markBlockers records that the given projections need the full payloads.
-func (x *extractor) markBlockers(generations []*projection.Generation) {
+func (x *extractor) markBlockers(generations []*projection.Generation, reason string) {
 	for _, g := range generations {
-		x.blockers[g.Name] = true
+		x.blockers[g.Name] = reason
+	}
+}
+
+// markChanging records the dependents of e that are about to change. Until they have, no extract of e is safe, because they may
+// come to need other fields, or still depend on an erased event. The reasons quote no payload.
+func (x *extractor) markChanging(e *event.Event, dependents []*projection.Generation) error {
+	pending, _, _ := x.catalog.Pending()
+	types := x.catalog.Coming()
+	concernsEvent := func(r *schema.Registration) bool { return types.Current(r.Type) == types.Current(e.Type) }
+	for _, g := range dependents {
+		live, next := x.catalog.Find(g.Name)
+		switch {
+		case pending != nil && slices.ContainsFunc(pending.Schemas, concernsEvent):
+			x.blockers[g.Name] = fmt.Sprintf("waits for %s, which is not active yet", pending)
+		case x.catalog.HasErased(g):
+			x.blockers[g.Name] = fmt.Sprintf("is being recomputed for the erasure at position %d", x.catalog.Erased(g.Name))
+		case next != nil:
+			x.blockers[g.Name] = fmt.Sprintf("is being built for its definition at position %d", next.Defined)
+		}
+		if next == nil {
+			continue
+		}
+		isBlocked, err := fold.IsBlocked(x.view.State(), live, next)
+		if isBlocked {
+			var by *fold.BlockedError
+			by, err = fold.FirstUnkeyed(x.view.State(), next)
+			x.blockers[g.Name] = fmt.Sprintf("cannot activate its definition at position %d, because the event at position %d has no key", next.Defined, by.Position)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// markUnextractable records why no extract of e serves all its dependents. It blames those that would fail alone, if any.
+func (x *extractor) markUnextractable(e *event.Event, dependents []*projection.Generation) {
+	for _, g := range dependents {
+		if _, err := x.catalog.Upcast(g, e); err != nil {
+			x.blockers[g.Name] = fmt.Sprintf("cannot convert the event at position %d to its schema version", e.Position)
+		} else if _, ok := x.catalog.Extract(e, []*projection.Generation{g}); !ok {
+			x.blockers[g.Name] = fmt.Sprintf("reads the whole data or metadata of the event at position %d", e.Position)
+		}
+	}
+	if len(x.blockers) == 0 {
+		x.markBlockers(dependents, fmt.Sprintf("needs the event at position %d in another form than other projections", e.Position))
 	}
 }
 
@@ -115,15 +164,13 @@ func (x *extractor) generationsRetaining(d *event.DeletedStream) (all []*project
 	return all, nil
 }
 
-// addEvent makes the extract of the deleted event e for the given generations. If no extract can serve them all, it lists
-// them in x.blockers.
-func (x *extractor) addEvent(e *event.Event, generations []*projection.Generation) {
+// addEvent makes the extract of the deleted event e for the given generations. If no extract can serve them all, it records
+// the cause in x.blockers. It returns the generations that have applied e.
+func (x *extractor) addEvent(e *event.Event, generations []*projection.Generation) (dependents []*projection.Generation, _ error) {
 	// Find the generations that have applied e, and the form in which they received it. That form is e upcast (converted)
 	// to the schema version that the generation uses.
-	var dependents []*projection.Generation
 	var appliedForm *event.Event
 	allSameForm := true
-	isKeyedByStream := false
 	var generationIDs []byte
 	for _, g := range generations {
 		if !g.Matches(e) || g.Unseen.Has(e.Position) { // Unseen has the events that were deleted before g was defined
@@ -138,27 +185,39 @@ func (x *extractor) addEvent(e *event.Event, generations []*projection.Generatio
 		}
 		allSameForm = allSameForm && err == nil && sameForm(upcast, appliedForm)
 		dependents = append(dependents, g)
-		isKeyedByStream = isKeyedByStream || g.ByStream()
 		generationIDs = binary.AppendUvarint(generationIDs, g.ID)
 	}
 
-	// The catalog is settled if no schema is pending and no projection is being built or awaits a rebuild. Until then, a
-	// projection may still depend on an erased event, and no extract is safe.
-	catalogIsSettled := x.catalog.Complete()
-	if len(dependents) == 0 || e.Erased && catalogIsSettled {
-		return
+	if len(dependents) == 0 {
+		return nil, nil
 	}
-	if catalogIsSettled && x.recordsAbsentFields {
-		x.addDescribedExtract(e, dependents)
-		return
-	}
-	// In older cluster versions an extract has only one form, so all dependents must have received the same one.
-	if !allSameForm || !catalogIsSettled {
-		x.markBlockers(dependents)
-		return
+	if err := x.markChanging(e, dependents); err != nil || len(x.blockers) > 0 || e.Erased {
+		return dependents, err
 	}
 
-	key := appliedForm.Type + "\x00" + string(generationIDs)
+	var extract event.Extract
+	ok := false
+	switch {
+	case x.recordsAbsentFields:
+		extract, ok = x.catalog.Extract(e, dependents)
+	case allSameForm: // in older cluster versions an extract has only one form
+		extract, ok = x.olderExtract(e, appliedForm, dependents, string(generationIDs))
+	}
+	if !ok {
+		x.markUnextractable(e, dependents)
+		return dependents, nil
+	}
+	x.extracts = append(x.extracts, extract)
+	x.extractBytes += extract.Bytes()
+	return dependents, nil
+}
+
+// olderExtract makes the extract of e before event.ClusterVersionRetainedFields. generationIDs identifies dependents, all of which
+// have received e as appliedForm.
+func (x *extractor) olderExtract(
+	e, appliedForm *event.Event, dependents []*projection.Generation, generationIDs string,
+) (extract event.Extract, ok bool) {
+	key := appliedForm.Type + "\x00" + generationIDs
 	reads := x.fieldsReadCache[key]
 	if reads == nil {
 		reads = projection.ReadsOf(appliedForm.Type, dependents)
@@ -166,34 +225,17 @@ func (x *extractor) addEvent(e *event.Event, generations []*projection.Generatio
 	}
 	data, meta, ok := reads.Extract(appliedForm)
 	if !ok {
-		x.markBlockers(dependents)
-		return
+		return extract, false
 	}
 
-	extract := event.Extract{Position: e.Position, Data: data, Meta: meta, Size: len(e.Data), OfRow: isKeyedByStream}
-	extract.Schema, ok = x.catalog.ExtractVersion(appliedForm)
-	if !ok {
-		x.markBlockers(dependents)
-		return
-	}
+	isKeyedByStream := slices.ContainsFunc(dependents, (*projection.Generation).ByStream)
+	extract = event.Extract{Position: e.Position, Data: data, Meta: meta, Size: len(e.Data), OfRow: isKeyedByStream}
 	isFormerName := func(g *projection.Generation) bool { return g.IsFormerName(e.Type) } // e's type has since been renamed
 	if appliedForm.Type != e.Type || slices.ContainsFunc(dependents, isFormerName) {
 		extract.Type = appliedForm.Type
 	}
-	x.extracts = append(x.extracts, extract)
-	x.extractBytes += extract.Bytes()
-}
-
-// addDescribedExtract makes an extract that has one form for each schema version in use, and that records which fields were
-// absent. It requires event.ClusterVersionRetainedFields.
-func (x *extractor) addDescribedExtract(e *event.Event, dependents []*projection.Generation) {
-	extract, ok := x.catalog.Extract(e, dependents)
-	if !ok {
-		x.markBlockers(dependents)
-		return
-	}
-	x.extracts = append(x.extracts, extract)
-	x.extractBytes += extract.Bytes()
+	extract.Schema, ok = x.catalog.ExtractVersion(appliedForm)
+	return extract, ok
 }
 
 // rewriteExtracts returns commands that remove the extracts of erased events from the log. One '$extracts' event holds a

@@ -140,11 +140,17 @@ func TestExtracts_EqualTheSimpleFold(t *testing.T) {
 		}
 		padding := rapid.SampledFrom([]int{1, 200}).Draw(t, "padding")
 		step := func() {
-			switch rapid.IntRange(0, 9).Draw(t, "step") {
+			switch rapid.IntRange(0, 10).Draw(t, "step") {
 			default:
 				a := Amount(rapid.SampledFrom([]string{"a-1", "a-2", "b-1"}).Draw(t, "stream"), rapid.SampledFrom([]string{"Deposited", "Withdrawn", "Other"}).Draw(t, "type"),
 					rapid.SampledFrom([]string{"1", "2", "3", `"x"`}).Draw(t, "amount")+fmt.Sprintf(`,"text":"%0*d"`, padding, 0))
 				Outcomes(t, steady, []*raft.Log{l.Add(Appended(a))})
+			case 10:
+				if names := steady.Catalog().Names(); len(names) > 1 {
+					deleted := event.ProjectionDeleted{Name: rapid.SampledFrom(names).Draw(t, "deleted projection")}
+					Decided(t, steady, l.Add(SystemCommand(t, event.StreamProjections, event.TypeProjectionDeleted, deleted)))
+					reduceExtracts(t, l, steady, new(removal.ExtractReducer))
+				}
 			case 6, 7:
 				AnyDeletion(t, l, steady, "a-1", "a-2", "b-1")
 			case 8:

@@ -85,10 +85,11 @@ func lastExtractErasure(m fsm.Reader) (position uint64, err error) {
 
 // PermitCandidates lists the deletions that are ready for a wipe permit, and the projections that block the others.
 type PermitCandidates struct {
-	Positions           []uint64       // positions of deletions whose payloads no projection needs; event.MaxErased at most
-	BlockedByProjection map[string]int // by projection: number of deletions whose payloads a rebuild would need
-	AsOfPosition        uint64         // the log was read as of this position
-	ResumePosition      uint64         // the next search continues after this position; 0 if this one has seen all deletions
+	Positions           []uint64          // positions of deletions whose payloads no projection needs; event.MaxErased at most
+	BlockedByProjection map[string]int    // by projection: number of deletions whose payloads a rebuild would need
+	Reasons             map[string]string // by projection: why it blocks the first of them, as a predicate
+	AsOfPosition        uint64            // the log was read as of this position
+	ResumePosition      uint64            // the next search continues after this position; 0 if this one has seen all deletions
 
 	extracts []event.Extract // the extracts of the events that the deletions in Positions have deleted
 }
@@ -125,6 +126,12 @@ func extractCommands(found []event.Extract, through uint64) (all []event.Command
 // Before permitting the wipe, the caller must ensure that no node can revert to a state that precedes the deletions.
 func FindPermitCandidates(
 	ctx context.Context, m fsm.Reader, after, through uint64, timeLimit time.Duration,
+) (PermitCandidates, error) {
+	return findPermitCandidates(ctx, m, after, through, timeLimit, maxExtractBytesPerDeletion)
+}
+
+func findPermitCandidates(
+	ctx context.Context, m fsm.Reader, after, through uint64, timeLimit time.Duration, maxExtractBytes int,
 ) (found PermitCandidates, err error) {
 	startTime := time.Now()
 	v := m.View(0).WithDeleted()
@@ -133,11 +140,13 @@ func FindPermitCandidates(
 	fields := extractor{
 		view:            v,
 		catalog:         catalog,
+		maxBytes:        maxExtractBytes,
 		generations:     catalog.Generations(),
 		fieldsReadCache: map[string]*projection.Reads{},
 	}
 	fields.recordsAbsentFields = m.ClusterVersion() >= event.ClusterVersionRetainedFields
 	found.BlockedByProjection = map[string]int{}
+	found.Reasons = map[string]string{}
 	found.AsOfPosition = v.Position()
 
 	for position, ok := v.Deletions.Next(after + 1); ok && position <= through; position, ok = v.Deletions.Next(position + 1) {
@@ -159,7 +168,8 @@ func FindPermitCandidates(
 		}
 
 		// A blocker is a projection that needs the full payloads, because no extract suffices for it.
-		for name := range fields.blockers {
+		for name, reason := range fields.blockers {
+			found.Reasons[name] = cmp.Or(found.Reasons[name], reason)
 			found.BlockedByProjection[name]++
 		}
 		if len(fields.blockers) == 0 {

@@ -44,7 +44,7 @@ func (eraser *Eraser) stepTimeout() time.Duration {
 // deletionRound is the leader's progress through one round. Only the Eraser's loop uses it.
 type deletionRound struct {
 	backlog backlog        // the deletions that wait for the next round
-	reducer ExtractReducer // removes the fields that earlier rounds have retained for rows that are now deleted
+	reducer ExtractReducer // removes the retained fields that no projection reads any more
 
 	pendingPermits      []event.Command // proposed once the search has ended and all live nodes have a snapshot
 	minSnapshotPosition uint64          // position that every live node's snapshot must include
@@ -87,6 +87,7 @@ func (eraser *Eraser) permitWipes(ctx context.Context, permittedPosition uint64)
 	// A former leader abandons its work. The new leader derives its own from the log.
 	eraser.deletionRound = deletionRound{}
 	eraser.awaitedErasure = pendingErasure{}
+	eraser.reductionDueTime.Store(0)
 	// Leaders that run an older version wait for the first of these snapshots without requesting it.
 	_, minSnapshotPosition := eraser.machine.Storage().NextErasureToPermit()
 	return errors.Join(eraser.ensureSnapshot(ctx, minSnapshotPosition), eraser.ensureSnapshot(ctx, eraser.snapshotRequests.requestedPosition.Load()))
@@ -133,14 +134,40 @@ func (eraser *Eraser) permitDeletionWipes(ctx context.Context, permittedPosition
 	return nil
 }
 
-// reduceExtracts runs one step of the ExtractReducer, unless this node has yet to wipe an erasure. Each step may append an
-// erasure of extracts, which delays the permit of all earlier erasures (ErasurePermitCommands) or restarts their sweep.
+// errReductionPostponed ends a step of the ExtractReducer that has found something to do while erasures have precedence.
+var errReductionPostponed = errors.New("the reduction waits for erasures")
+
+// reduceExtracts runs one step of the ExtractReducer. Each step may append an erasure of extracts, which delays the permit of all
+// earlier erasures (ErasurePermitCommands) or restarts their sweep. It therefore waits for those, but no longer than the rows of
+// deleted streams do.
 func (eraser *Eraser) reduceExtracts(ctx context.Context) error {
-	if eraser.machine.Erasures().NewestPosition() > eraser.finishedPosition() {
+	reducer := &eraser.deletionRound.reducer
+	now := eraser.cluster.LogTime()
+	// Without an undo period, the delay still leaves some time to roll a definition back.
+	if err := reducer.Observe(eraser.machine, now, eraser.keepDeleted+eraser.wipeDeadline/delayShare); err != nil {
+		return err
+	}
+
+	dueTime := eraser.reductionDueTime.Load()
+	isOverdue := dueTime > 0 && time.Duration(now-dueTime) > eraser.maxPostponeTime()
+	mustWait := eraser.machine.Erasures().NewestPosition() > eraser.finishedPosition() && !isOverdue
+	if mustWait && dueTime > 0 {
 		return nil
 	}
-	propose := func(commands []event.Command) error { return eraser.propose(ctx, commands...) }
-	return eraser.deletionRound.reducer.Step(ctx, eraser.machine, searchStepTimeout, propose)
+	err := reducer.Step(ctx, eraser.machine, eraser.stepTimeout(), func(commands []event.Command) error {
+		if mustWait && len(commands) > 0 {
+			return errReductionPostponed
+		}
+		return eraser.propose(ctx, commands...)
+	})
+	switch {
+	case errors.Is(err, errReductionPostponed):
+		eraser.reductionDueTime.Store(now)
+		return nil
+	case err == nil:
+		eraser.reductionDueTime.Store(0)
+	}
+	return err
 }
 
 // propose proposes commands sequentially, and treats a rejection as an error.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -17,12 +18,17 @@ import (
 	"cairn/internal/watchdog"
 )
 
-// A truncation retains the fields that the stream's own rows read. Once the whole stream is deleted and that has its wipe
-// permit, those rows cannot return. The leader then replaces each extract by one that has only what other rows read, and erases
-// the '$extracts' events that had the larger ones.
+// A retained field loses its last reader in two ways:
+//
+//   - A truncation retains the fields that the stream's own rows read. Once the whole stream is deleted and that has its wipe
+//     permit, those rows cannot return.
+//   - A projection is deleted, or redefined so that it reads less. That counts after a period (reducerreaders.go).
+//
+// The leader then replaces each extract by one that has only what the remaining rows read, and erases the '$extracts' events that
+// had the larger ones.
 
 const (
-	reductionReason = "fields that were retained for the rows of deleted streams"
+	reductionReason = "retained fields that no projection reads any more"
 	// maxReducedExtracts ends a step of the ExtractReducer after the current '$extracts' event.
 	maxReducedExtracts = 5_000
 )
@@ -33,6 +39,26 @@ type ExtractReducer struct {
 	permitPosition   uint64 // the wipe permits up to this position are reflected in examinedPosition
 	examinedPosition uint64 // the '$extracts' events up to this position have nothing to reduce
 	isDone           bool   // there are no later ones
+	readers          readers
+	reducesAll       bool // see reduction.reducesAll; examinedPosition is valid for this value
+}
+
+// Observe must precede each Step. It notes the projections at the log time now. The fields of a generation stay for keepFor after
+// it has left the catalog.
+func (r *ExtractReducer) Observe(m fsm.Reader, now int64, keepFor time.Duration) error {
+	v := m.View(0)
+	defer v.Close()
+	hasShrunk, err := r.readers.observe(v, m.Catalog(), now, keepFor)
+	if hasShrunk {
+		r.restart()
+	}
+	return err
+}
+
+// restart makes the next steps examine all extracts.
+func (r *ExtractReducer) restart() {
+	r.examinedPosition = 0
+	r.isDone = false
 }
 
 // Step examines the next '$extracts' events, for about timeLimit. It passes the resulting commands to commit, which must
@@ -41,15 +67,22 @@ func (r *ExtractReducer) Step(ctx context.Context, m fsm.Reader, timeLimit time.
 	v := m.View(0).WithDeleted()
 	defer v.Close()
 	catalog := m.Catalog()
+	pending, _, _ := catalog.Pending() // the check of a pending schema may rely on any retained field
+	isCatalogKnown := catalog == r.readers.observed && pending == nil
+	reducesAll := r.readers.isComplete && m.ClusterVersion() >= event.ClusterVersionUnreadFields
+	if reducesAll != r.reducesAll {
+		r.reducesAll = reducesAll
+		r.restart()
+	}
 	isIdle := r.isDone && r.permitPosition == v.Deletions.LastPermitPosition()
-	if isIdle || !v.Deletions.AnyWipeable() || !catalog.Complete() || m.ClusterVersion() < event.ClusterVersionReducedExtracts {
+	if isIdle || !v.Deletions.AnyWipeable() || !isCatalogKnown || m.ClusterVersion() < event.ClusterVersionReducedExtracts {
 		return nil
 	}
 	if err := r.rewind(ctx, v); err != nil {
 		return err
 	}
 
-	found := reduction{view: v, catalog: catalog, wipedEnds: map[string]uint64{}}
+	found := reduction{view: v, readers: slices.Collect(maps.Values(r.readers.byRules)), reducesAll: reducesAll, wipedEnds: map[string]uint64{}}
 	examinedPosition := r.examinedPosition
 	batches := v.Index().Stream(event.StreamExtracts, 0, false)
 	defer batches.Close()
@@ -120,9 +153,10 @@ func completesTruncatedStream(v *fsm.View, d *event.DeletedStream) (bool, error)
 
 // reduction collects the result of one step.
 type reduction struct {
-	view      *fsm.View
-	catalog   *projection.Catalog
-	wipedEnds map[string]uint64 // caches wipedEnd
+	view       *fsm.View
+	readers    []*reader
+	reducesAll bool              // otherwise only the extracts for the rows of deleted streams are examined
+	wipedEnds  map[string]uint64 // caches wipedEnd
 
 	oldBatches []uint64        // positions of the '$extracts' events to erase
 	extracts   []event.Extract // what is still needed of them
@@ -138,7 +172,7 @@ func (r *reduction) isFull() bool {
 func (r *reduction) addBatch(position uint64) error {
 	v := r.view
 	e, err := v.Log().Read(position) // bypass the view, which hides the payload if it has the extract of an erased event
-	if err != nil || !bytes.Contains(e.Data, []byte(`"of_row":true`)) {
+	if err != nil || !r.reducesAll && !bytes.Contains(e.Data, []byte(`"of_row":true`)) {
 		return err
 	}
 	stored, err := event.DecodeExtraction(&e)
@@ -170,32 +204,41 @@ func (r *reduction) addBatch(position uint64) error {
 	return nil
 }
 
-// reduce replaces x by a smaller extract, if only deleted rows need some of its fields.
+// reduce replaces x by a smaller extract, if no remaining row needs some of its fields.
 func (r *reduction) reduce(x *event.Extract) error {
-	if !x.OfRow {
-		return nil
-	}
 	e, err := r.view.Log().Read(x.Position)
 	if err != nil {
 		return err
 	}
-	if _, isKnown := r.wipedEnds[e.Stream]; !isKnown {
+	if _, isKnown := r.wipedEnds[e.Stream]; !isKnown && x.OfRow {
 		r.wipedEnds[e.Stream], err = wipedEnd(r.view, e.Stream)
 	}
-	if err != nil || r.wipedEnds[e.Stream] < e.Position {
+	hasLostRow := x.OfRow && r.wipedEnds[e.Stream] >= e.Position
+	if err != nil || !hasLostRow && !r.reducesAll {
 		return err
 	}
-	dependents := slices.DeleteFunc(r.catalog.Generations(), func(g *projection.Generation) bool {
-		hasRule := !fold.ChangesNoRow(g, e.Type) || !fold.ChangesNoRow(g, g.Receives(e.Type).Type)
-		return g.ByStream() || !hasRule || !g.Matches(&e) || g.Unseen.Has(e.Position)
-	})
+	hasRow := x.OfRow && !hasLostRow
+
+	var dependents []*reader
+	var generations []*projection.Generation
+	for _, g := range r.readers {
+		hasRule := !fold.ChangesNoRow(g.Generation, e.Type) || !fold.ChangesNoRow(g.Generation, g.Receives(e.Type).Type)
+		if hasRule && g.Matches(&e) && !g.Unseen.Has(e.Position) && (hasRow || !g.ByStream()) {
+			dependents = append(dependents, g)
+			generations = append(generations, g.Generation)
+		}
+	}
 	if !x.Described && len(dependents) > 0 { // later rules would take a removed field for one that the event never had
 		return nil
 	}
+	if projection.ReadsAllOf(generations, e.Type, x) {
+		return nil
+	}
 
-	smaller, err := withoutUnreadFields(*x, func(x *event.Extract) string { return r.inputs(dependents, &e, x) })
+	smaller, err := withoutUnreadFields(*x, func(x *event.Extract) string { return inputs(dependents, &e, x) })
 	if err == nil && smaller.Bytes() < x.Bytes() {
-		smaller.OfRow = false
+		smaller.OfRow = hasRow
+		smaller.Described = true // a restore must not take the removed fields for absent ones either
 		*x = smaller
 		r.reduced = append(r.reduced, x.Position)
 	}
@@ -216,7 +259,7 @@ func wipedEnd(v *fsm.View, stream string) (end uint64, err error) {
 }
 
 // inputs describes all that the generations read of e if x is its extract.
-func (r *reduction) inputs(generations []*projection.Generation, e *event.Event, x *event.Extract) string {
+func inputs(generations []*reader, e *event.Event, x *event.Extract) string {
 	var all []byte
 	for _, g := range generations {
 		fromExtract := g.FromExtract(e, x)
@@ -224,12 +267,12 @@ func (r *reduction) inputs(generations []*projection.Generation, e *event.Event,
 			all = append(all, "skipped;"...)
 			continue
 		}
-		received, err := r.catalog.Upcast(g, fromExtract)
+		received, err := g.catalog.Upcast(g.Generation, fromExtract)
 		if err != nil { // the event stops its rows
-			all = fmt.Appendf(all, "%q %q;", err, r.catalog.KeysOf(g, fromExtract))
+			all = fmt.Appendf(all, "%q %q;", err, g.catalog.KeysOf(g.Generation, fromExtract))
 			continue
 		}
-		data, meta, ok := projection.ReadsOf(received.Type, []*projection.Generation{g}).Extract(received)
+		data, meta, ok := projection.ReadsOf(received.Type, []*projection.Generation{g.Generation}).Extract(received)
 		if !ok {
 			data, meta = received.Data, received.Meta
 		}
@@ -266,6 +309,7 @@ func withoutUnreadFields(x event.Extract, inputs func(*event.Extract) string) (e
 		bothInputs := func() string {
 			alone := *form
 			alone.Described = x.Described
+			alone.OfRow = x.OfRow
 			alone.OtherForms = nil
 			return inputs(&x) + inputs(&alone)
 		}

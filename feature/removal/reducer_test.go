@@ -32,6 +32,15 @@ const (
 // reduceExtracts runs one step of r, and returns the number of its commands.
 func reduceExtracts(t Failer, l *Ledger, m *Node, r *removal.ExtractReducer) (count int) {
 	t.Helper()
+	if err := r.Observe(m.Machine, m.Time(), 0); err != nil {
+		t.Fatalf("observe the projections: %v", err)
+	}
+	return stepReducer(t, l, m, r)
+}
+
+// stepReducer is reduceExtracts without its call of Observe.
+func stepReducer(t Failer, l *Ledger, m *Node, r *removal.ExtractReducer) (count int) {
+	t.Helper()
 	err := r.Step(context.Background(), m.Machine, time.Hour, func(commands []event.Command) error {
 		count = len(commands)
 		for _, c := range commands {
@@ -179,7 +188,11 @@ func TestExtractReducer_Interrupted(t *testing.T) {
 	proposeFirst := func(before func(), want event.OutcomeCode) {
 		t.Helper()
 		interrupted := errors.New("interrupted")
-		err := new(removal.ExtractReducer).Step(t.Context(), c.m.Machine, time.Hour, func(commands []event.Command) error {
+		var r removal.ExtractReducer
+		if err := r.Observe(c.m.Machine, c.m.Time(), 0); err != nil {
+			t.Fatal(err)
+		}
+		err := r.Step(t.Context(), c.m.Machine, time.Hour, func(commands []event.Command) error {
 			before()
 			if o := Decided(t, c.m, c.l.Add(commands[0])); o.Code != want {
 				t.Errorf("outcome of the smaller extracts = %+v, want %v", o, want)

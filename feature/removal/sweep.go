@@ -123,6 +123,10 @@ const (
 	minPostponeTime = 10 * time.Second
 )
 
+func (eraser *Eraser) maxPostponeTime() time.Duration {
+	return max(eraser.wipeDeadline/postponeShare, minPostponeTime)
+}
+
 var (
 	errDeletedRowsRemain = task.Waiting("rows of deleted streams have not been removed yet")
 	errErasureFirst      = task.Waiting("the rows of deleted streams are removed after an erasure")
@@ -134,7 +138,7 @@ func (eraser *Eraser) purgeRows(ctx context.Context, s *sweep) (err error) {
 	storage := eraser.machine.Storage()
 	hasErasure := eraser.hasErasureBetween(max(s.locallyWipedPosition, storage.SweptPosition()), s.permittedPosition)
 	// Uninterrupted erasures must not keep deleted rows on disk forever.
-	isOverdue := !eraser.postponeTime.IsZero() && time.Since(eraser.postponeTime) > max(eraser.wipeDeadline/postponeShare, minPostponeTime)
+	isOverdue := !eraser.postponeTime.IsZero() && time.Since(eraser.postponeTime) > eraser.maxPostponeTime()
 	mayPostpone := !isOverdue && eraser.machine.ClusterVersion() >= event.ClusterVersionErasedDeletions
 
 	scope := fsm.AllRows

@@ -2,6 +2,7 @@ package fold
 
 import (
 	"math"
+	"slices"
 
 	"cairn/event"
 	"cairn/fsm/index"
@@ -73,6 +74,14 @@ func EndedStreams(g *projection.Generation, body *event.StreamsDeleted) (names [
 		}
 	}
 	return names
+}
+
+// MayHaveRows reports whether g is keyed by stream, and may have had a row for one of the streams in body.
+func MayHaveRows(g *projection.Generation, body *event.StreamsDeleted) bool {
+	filter := g.Filter()
+	filter.Query = event.Query{}
+	matches := func(d event.DeletedStream) bool { return filter.Matches(&event.Event{Stream: d.Stream}) }
+	return g.ByStream() && slices.ContainsFunc(body.Streams, matches)
 }
 
 // deletionHistory returns the records that the deletion of a row's stream changes, except that of the row itself.

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/client"
+	"cairn/client/api"
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/words"
 )
@@ -124,9 +125,26 @@ func printDeletionEffects(w io.Writer, p *client.DeletionPlan) {
 	}
 	cli.PrintList(w, "projections that lose the stream's row", p.Ending)
 	cli.PrintList(w, "projections that keep their totals", p.Keeping)
+	printRetained(w, p.Retained)
 	cli.PrintList(w, "consumer groups that have not handled all of these events", p.Groups,
 		"  these events will not be delivered; to avoid that, let the groups finish first: see 'cairn group show'")
 	printNeeding(w, p.Processes)
+}
+
+// printRetained lists the fields that outlive a deletion or expiry.
+func printRetained(w io.Writer, all []api.RetainedFields) {
+	if len(all) == 0 {
+		return
+	}
+	fmt.Fprintln(w, "fields that stay on disk for projections, with all their nested values:")
+	for _, r := range all {
+		fields := strings.Join(r.Fields, ", ")
+		if r.WholeEvents {
+			fields = "whole events"
+		}
+		fmt.Fprintf(w, "  %s: %s\n", words.Printable(r.Projection), words.Printable(fields))
+	}
+	fmt.Fprintln(w, "  to remove personal data in these fields, use 'cairn erase'")
 }
 
 func deletePrefix(ctx context.Context, a *cli.App, f *deleteFlags) error {
@@ -155,7 +173,7 @@ func printPrefixDeletion(w io.Writer, p *client.PrefixDeletion) bool {
 		return false
 	}
 	fmt.Fprintf(w, "%s of %s with the prefix %q, with %s of data\n", words.Counted(p.Events, "event"), words.Counted(p.Streams, "stream"), p.Prefix, words.Bytes(p.Bytes))
-	printDeletionEffects(w, &client.DeletionPlan{Keeping: p.Keeping, Ending: p.Ending, Groups: p.Groups, Timers: p.Timers, Processes: p.Processes})
+	printDeletionEffects(w, &client.DeletionPlan{Keeping: p.Keeping, Ending: p.Ending, Groups: p.Groups, Timers: p.Timers, Processes: p.Processes, Retained: p.Retained})
 	return true
 }
 

@@ -1,6 +1,7 @@
 package events
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -100,6 +101,7 @@ func endExpiry(ctx context.Context, a *cli.App, category string) error {
 
 // printExpiring prints how many streams a rule would expire now, and reports whether there are any.
 func printExpiring(w io.Writer, r *client.ExpiryRule) bool {
+	defer printRetained(w, r.Retained) // it also concerns the streams that expire later
 	if r.Streams == 0 && !r.More {
 		fmt.Fprintf(w, "no stream of category %s is that old\n", words.Printable(r.Category))
 		return false
@@ -155,7 +157,8 @@ func listExpiry(ctx context.Context, a *cli.App, c *client.Client) error {
 		fmt.Fprintln(a.Stdout, "the log was restored: no stream expires until 'cairn resume'")
 	}
 	for _, s := range all.Space {
-		fmt.Fprintf(a.Stdout, "projection %s holds the data of %s, because it reads whole events or over 128 MiB of one deletion, or because a projection is being built\n", words.Printable(s.Projection), words.Counted(s.Deletions, "deletion"))
+		reason := cmp.Or(s.Reason, "needs whole events, or waits for a build") // nodes of release 0.10 send none
+		fmt.Fprintf(a.Stdout, "projection %s holds the data of %s, because it %s\n", words.Printable(s.Projection), words.Counted(s.Deletions, "deletion"), words.Printable(reason))
 	}
 	return nil
 }
