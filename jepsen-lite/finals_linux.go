@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"cairn/client"
+	"cairn/feature/offline"
 	"cairn/internal/sleep"
 	"cairn/jepsen-lite/final"
 	"cairn/jepsen-lite/history"
@@ -107,6 +108,7 @@ func (e *trial) conclude(ctx context.Context, healed time.Duration) (*history.Hi
 		e.found("stop "+n.Name(), stop[n](stopTime))
 		e.found("search the files of "+n.Name()+" for erased data", searches[i].files(n.Command().Data))
 		h.Nodes[i].Traces = searches[i].found
+		e.found("check the files of "+n.Name(), e.checkAfterRemovals(ctx, n))
 	}
 
 	if os.Getenv(builtOld) == "" && e.lab.Readable() {
@@ -131,6 +133,24 @@ func (e *trial) conclude(ctx context.Context, healed time.Duration) (*history.Hi
 	h.Finds = e.finds
 	h.Busy = e.others.of(e.recorder.Now())
 	return e.recorder.Finish(h)
+}
+
+// checkAfterRemovals runs the checks of `cairn check` on a stopped node, if the run has erased or deleted events. It skips runs
+// that damage files, which a node need not have noticed yet, and those with a deliberate bug, which a named checker must find.
+func (e *trial) checkAfterRemovals(ctx context.Context, n *lab.Node) error {
+	damagesFiles := slices.Contains(e.nemeses, "corrupt") || slices.Contains(e.nemeses, "damage")
+	if !e.runs(workload.Erasure, workload.Deletion) || damagesFiles || e.bug != "" {
+		return nil
+	}
+	checked, err := offline.Check(ctx, offline.CheckOptions{FS: eventlog.Disk, Dir: n.Command().Data})
+	if err != nil {
+		return err
+	}
+	if len(checked.Findings) > 0 {
+		return fmt.Errorf("the check has found %+v", checked.Findings)
+	}
+	e.logger.Info("the node's state and rows match its log", "node", n.Name())
+	return nil
 }
 
 // awaitRetransmissions waits until TCP has delivered what the faults have dropped. Because of its backoff, an append with an
