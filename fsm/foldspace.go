@@ -9,9 +9,12 @@ import (
 //
 //	generation                       pauses when the room is   so that
 //	a build with its own records     tight                     appends keep their space
-//	any other that is far behind     full                      the node can still start, and delete the projection
+//	any other                        full, after maxOverdraft  the node can still start, and delete the projection
 //
 // The others continue for longer, because reads or erasures wait for them. A paused generation resumes within sweepEvery.
+
+// maxOverdraft is how many bytes a generation may write to a full disk. It lets an ordinary projection catch up, and serve reads.
+const maxOverdraft = 4 << 20
 
 // isBuild reports whether g adds a copy of a projection's rows that nothing reads yet.
 func isBuild(g *projection.Generation) bool { return g.Live == 0 && !g.SharesRecords() }
@@ -28,11 +31,26 @@ func (f *Folds) lacksSpaceLocked(g *projection.Generation, room func() space.Roo
 	if isBuild(g) {
 		return room().IsTight()
 	}
-	return f.dense[g.ID] && room().Full
+	return f.overdrawn[g.ID] >= maxOverdraft && room().Full
 }
 
-// hasSpaceForWindow reports whether a window of g may begin or continue. Otherwise a batch, which writes much less, finds out
-// whether g is far behind.
+// noteWritten records the size of a batch of g.
+func (f *Folds) noteWritten(g *projection.Generation, size int) {
+	if size == 0 {
+		return
+	}
+	isFull := f.core.opts.Room().Full
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if isFull {
+		f.overdrawn[g.ID] += size
+	} else {
+		delete(f.overdrawn, g.ID)
+	}
+}
+
+// hasSpaceForWindow reports whether a window of g may begin or continue. Otherwise g may continue in batches, which write
+// much less at a time.
 func (f *Folds) hasSpaceForWindow(g *projection.Generation) bool {
 	room := f.core.opts.Room()
 	return !room.Full && !(isBuild(g) && room.IsTight())

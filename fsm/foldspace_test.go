@@ -1,6 +1,7 @@
 package fsm_test
 
 import (
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -16,7 +17,7 @@ import (
 	"cairn/internal/space"
 )
 
-// A build pauses long before appends would stop, and a live projection only if it is far behind on a full disk. Both resume
+// A build pauses long before appends would stop, and a live projection only if it writes much to a full disk. Both resume
 // without a further append, and the rows of a deleted projection are dropped without one.
 func TestFolds_DiskSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -41,6 +42,7 @@ func TestFolds_DiskSpace(t *testing.T) {
 		free.Store(10 * reserve)
 		Outcomes(t, m, l.Logs)
 		Define(t, l, m, "live", TotalDefinition)
+		Define(t, l, m, "copies", `{"match":{"category":"large"}}`)
 
 		free.Store(reserve + 1)
 		c, err := rows.DefineCommand(m.Machine, "build", []byte(TotalDefinition))
@@ -54,13 +56,14 @@ func TestFolds_DiskSpace(t *testing.T) {
 		expect(2*reserve, "build", false)
 
 		free.Store(1)
-		var large []event.Command // one entry with the events of several batches
-		for range 3 * fold.BatchEvents {
-			large = append(large, Appended(Amount("a-1", "Deposited", "1")))
+		depositMany(t, l, m, 3*fold.BatchEvents)
+		expect(1, "live", false)
+		for i := range 200 {
+			large := One(fmt.Sprint("large-", i), "Stored", func(e *event.Event) { e.Data = fmt.Appendf(nil, `{"text":"%050000d"}`, 0) })
+			Decided(t, m, l.Add(Appended(large)))
 		}
-		m.ApplyBatch(append(l.Logs[:0:0], l.Add(large...)))
-		expect(1, "live", true)
-		expect(reserve/2, "live", false)
+		expect(1, "copies", true)
+		expect(reserve/2, "copies", false)
 
 		keys := fold.KeysOf(m.Catalog().Newest("build"))
 		Decided(t, m, l.Add(SystemCommand(t, event.StreamProjections, event.TypeProjectionDeleted, event.ProjectionDeleted{Name: "build"})))

@@ -64,6 +64,8 @@ type Batch struct {
 	Resolver
 	Log *eventlog.Log // used to read deletion events
 
+	WrittenBytes int // Fold sets it to the size of the records that it has changed
+
 	isReference bool // see FoldUpTo
 }
 
@@ -142,6 +144,7 @@ func (b *Batch) Fold(events eventSource, from, through uint64) (reached uint64, 
 	if b.Large != nil {
 		b.Large.Note(pairs)
 	}
+	b.WrittenBytes = rows.Changes.Size
 	return through, b.Store.WriteRows(pairs)
 }
 
