@@ -144,6 +144,7 @@ func (remover *Remover) PreviewDeletion(ctx context.Context, request *DeleteRequ
 		Events:    plan.EventCount,
 		Bytes:     plan.PayloadBytes,
 		Keeping:   plan.ProjectionsKeepingRows,
+		Retained:  plan.Retained,
 		Ending:    plan.ProjectionsLosingRows,
 		Groups:    groups,
 		Timers:    timerCount,

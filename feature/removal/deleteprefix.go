@@ -93,11 +93,13 @@ func (remover *Remover) describeBatch(ctx context.Context, plan *DeletePlan, pre
 	// DescribeDeletion extends the plan's lists of projections, so start them with those of the earlier batches.
 	plan.ProjectionsKeepingRows = preview.Keeping
 	plan.ProjectionsLosingRows = preview.Ending
+	plan.Retained = preview.Retained
 	if err := DescribeDeletion(ctx, remover.Reads, plan); err != nil {
 		return err
 	}
 	preview.Keeping = plan.ProjectionsKeepingRows
 	preview.Ending = plan.ProjectionsLosingRows
+	preview.Retained = plan.Retained
 	preview.Streams += uint64(plan.StreamCount)
 	preview.Events += plan.EventCount
 	preview.Bytes += plan.PayloadBytes
