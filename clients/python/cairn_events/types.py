@@ -536,6 +536,18 @@ class NeedingProcesses(_NeedingProcesses, total=False):
     """Up to 20 of the instances. Omitted if the caller may not read the events."""
 
 
+class _RetainedFields(TypedDict):
+    projection: str
+
+
+class RetainedFields(_RetainedFields, total=False):
+    fields: list[str]
+    """Top-level fields such as `data.customer` or `meta.user`. Each is retained whole, with all its nested
+    values."""
+    whole_events: bool
+    """The projection retains all data and metadata of some events."""
+
+
 class _DeletionPlan(TypedDict):
     stream: str
     version: int
@@ -559,6 +571,8 @@ class DeletionPlan(_DeletionPlan, total=False):
     count them."""
     processes: NeedingProcesses
     """Workflows that depend on the events. Omitted if there are none."""
+    retained: list[RetainedFields]
+    """The fields of the events that would stay on disk."""
 
 
 class _Effect(TypedDict):
@@ -907,14 +921,22 @@ class ExpiryRule(_ExpiryRule, total=False):
     """`streams` is a lower bound, because counting timed out."""
     waiting: list[ExpiryWaiting]
     """Why streams that are due are not deleted yet."""
+    retained: list[RetainedFields]
+    """In a dry run, the fields of expired events that would stay on disk."""
 
 
-class ExpirySpace(TypedDict):
-    """A projection for which the data of deleted events is retained, because its rows include those events
-    and may have to be rebuilt."""
+class _ExpirySpace(TypedDict):
     projection: str
     deletions: int
     """Number of deletions whose data is retained for the projection."""
+
+
+class ExpirySpace(_ExpirySpace, total=False):
+    """A projection for which the data of deleted events is retained, because its rows include those events
+    and may have to be rebuilt."""
+    reason: str
+    """Why the projection holds the oldest of them, as the rest of a sentence that begins with its name.
+    Omitted by nodes up to release 0.10."""
 
 
 class _Expiry(TypedDict):
@@ -1227,6 +1249,8 @@ class PrefixDeletion(_PrefixDeletion, total=False):
     """Number of timers that have finished without firing, and would lose their events."""
     processes: NeedingProcesses
     """Workflows that depend on the events. Omitted if there are none."""
+    retained: list[RetainedFields]
+    """The fields of the events that would stay on disk."""
 
 
 class _ProcessAnswer(TypedDict):
@@ -1364,6 +1388,8 @@ class BuildProgress(_BuildProgress, total=False):
     """Log positions per second. Omitted if unknown."""
     seconds_left: int
     """Estimated time until the node finishes. Omitted if unknown."""
+    paused: bool
+    """The node has paused the build, because its disk is nearly full."""
 
 
 class _Projection(TypedDict):
@@ -1421,6 +1447,8 @@ class Projection(_Projection, total=False):
     seconds_left: int
     """Estimated time until this node finishes the build. Omitted like `rate`, and if the log grows faster
     than the build advances."""
+    paused: bool
+    """This node has paused the build, because its disk is nearly full."""
     slowest_voter: BuildProgress
     unreachable_voters: list[str]
     """The voters that `slowest_voter` does not consider, because they are down or did not respond."""

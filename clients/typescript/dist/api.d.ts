@@ -323,6 +323,8 @@ export type DeletionPlan = {
     timers?: number;
     /** Workflows that depend on the events. Omitted if there are none. */
     processes?: NeedingProcesses;
+    /** The fields of the events that would stay on disk. */
+    retained?: RetainedFields[];
 };
 export type Effects = {
     /** The changes, ordered by projection name. */
@@ -651,6 +653,8 @@ export type ExpiryRule = {
     more?: boolean;
     /** Why streams that are due are not deleted yet. */
     waiting?: ExpiryWaiting[];
+    /** In a dry run, the fields of expired events that would stay on disk. */
+    retained?: RetainedFields[];
 };
 /** A consumer group and its status. */
 export type Group = {
@@ -1117,6 +1121,8 @@ export type PrefixDeletion = {
     timers?: number;
     /** Workflows that depend on the events. Omitted if there are none. */
     processes?: NeedingProcesses;
+    /** The fields of the events that would stay on disk. */
+    retained?: RetainedFields[];
 };
 /**
  * An error response (RFC 9457). A 4xx, 503 or 507 status guarantees that nothing was written. After
@@ -1545,6 +1551,8 @@ export type Projection = {
      * the build advances.
      */
     seconds_left?: number;
+    /** This node has paused the build, because its disk is nearly full. */
+    paused?: boolean;
     slowest_voter?: BuildProgress;
     /** The voters that `slowest_voter` does not consider, because they are down or did not respond. */
     unreachable_voters?: string[];
@@ -2129,6 +2137,16 @@ export type NeedingProcesses = {
     /** Up to 20 of the instances. Omitted if the caller may not read the events. */
     first?: NeedingProcess[];
 };
+export type RetainedFields = {
+    projection: string;
+    /**
+     * Top-level fields such as `data.customer` or `meta.user`. Each is retained whole, with all its nested
+     * values.
+     */
+    fields?: string[];
+    /** The projection retains all data and metadata of some events. */
+    whole_events?: boolean;
+};
 /** The change that an event made to a read model row. */
 export type Effect = {
     projection: ProjectionName;
@@ -2265,6 +2283,11 @@ export type ExpirySpace = {
     projection: string;
     /** Number of deletions whose data is retained for the projection. */
     deletions: number;
+    /**
+     * Why the projection holds the oldest of them, as the rest of a sentence that begins with its name.
+     * Omitted by nodes up to release 0.10.
+     */
+    reason?: string;
 };
 /** A reason why expired streams have not been deleted yet. */
 export type ExpiryWaiting = {
@@ -2389,6 +2412,8 @@ export type BuildProgress = {
     rate?: number;
     /** Estimated time until the node finishes. Omitted if unknown. */
     seconds_left?: number;
+    /** The node has paused the build, because its disk is nearly full. */
+    paused?: boolean;
 };
 /** The log position that the response reflects. */
 export type AsOf = number;
