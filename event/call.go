@@ -2,6 +2,7 @@ package event
 
 // A call is a request with an idempotency key, together with all of its retries. The log records a call in the header of the system
 // event that the call appends. If the call appends none, or needs several commands, an event of StreamCalls records it instead.
+// A call whose commands select their targets also records its beginning there, with the status 202.
 const (
 	StreamCalls       = "$calls"
 	TypeCallConcluded = "call-concluded"

@@ -3,7 +3,9 @@ package httpapi_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -30,13 +32,22 @@ type lateCase struct {
 	isInert bool
 }
 
-// unrepeatedRoutes lists the writing routes that have no lateCase, with the reasons.
+// unrepeatedRoutes lists the routes other than GET and HEAD that have no lateCase, with the reasons.
 var unrepeatedRoutes = map[string]string{
 	"transfer":       "clients never retry it, and it appends no event that could record a key",
 	"upgradeCluster": "clients never retry it, the version only rises, and a hold is not stored in the log",
 	"resizeCluster":  "clients never retry it, and report an unknown outcome",
 	"removeMember":   "clients never retry it, and it changes Raft's configuration, which Apply cannot reject",
 	"leaseEvents":    "a late attempt undoes nothing: its events are delivered again when the lease expires, as after a worker's crash",
+	"noteBackup":     "a late attempt undoes nothing: it only makes the latest backup look newer by its delay",
+	"takeSnapshot":   "a snapshot changes neither the log nor the state",
+	"callTool":       "its only writes are appends, which event IDs protect",
+	"signIn":         "the node only forwards it to the provider, and stores nothing",
+	"query":          "it only reads",
+	"readLines":      "it only reads",
+	"tryProjection":  "it is a dry run",
+	"tryRelease":     "it is a dry run",
+	"compareRelease": "it is a dry run",
 }
 
 const (
@@ -110,7 +121,7 @@ func lateCases() map[string]lateCase {
 		"defineProcesses": {call: lateWorkflow, newer: []string{`DELETE /v1/groups/fulfil`, `DELETE /v1/projections/fulfil`}},
 		"cancelProcess":   {setup: sleeping, call: lateCommand("cancel", `,"reason":"r"`)},
 		"endProcess":      {setup: sleeping, call: lateCommand("end", "")},
-		"wakeProcess":     {setup: sleeping, call: lateCommand("wake", "")},
+		"wakeProcess":     {setup: sleeping, call: `POST /v1/processes/fulfil/wake {"process":"order:1"}`},
 		"retryProcess":    {setup: []string{lateWorkflow, latePlaced, lateRun, parkWorkflow}, call: lateCommand("retry", ""), newer: []string{lateRun, parkWorkflow}},
 		"rerunProcess":    {setup: []string{lateWorkflow, latePlaced, lateRun, lateReport + `"ends":{"failure":"no van"}}`}, call: lateCommand("rerun", "")},
 		"startProcess":    {setup: []string{latePlaced, lateWorkflow}, call: lateCommand("start", "")},
@@ -202,6 +213,33 @@ func (w *lateWorld) appended(deliver func()) (types []string) {
 	return types
 }
 
+// effects is like appended, but omits the events that only record a call.
+func (w *lateWorld) effects(deliver func()) []string {
+	return slices.DeleteFunc(w.appended(deliver), func(typ string) bool { return typ == event.TypeCallConcluded })
+}
+
+// sendInterrupted sends a first attempt that loses the leader after it has proposed this many commands.
+func (w *lateWorld) sendInterrupted(text string, commands int64) apitest.Answer {
+	errLost := errors.New("the leader is lost")
+	var proposed atomic.Int64
+	propose := func() error {
+		count := proposed.Add(1)
+		if count == commands {
+			w.Store.Set(func() { w.Store.Undefined = errLost })
+		}
+		if count > commands {
+			return errLost
+		}
+		return nil
+	}
+	w.Store.Set(func() {
+		w.Store.Defining = func() { _ = propose() } // Undefined fails the system commands
+		w.Store.Hook = func(context.Context, *event.Append) error { return propose() }
+	})
+	defer w.Store.Set(func() { w.Store.Defining, w.Store.Hook, w.Store.Undefined = nil, nil, nil })
+	return w.send(text, callKey, firstAttempt)
+}
+
 // checkLate requires that the late attempt which deliver completes changes nothing, and agrees with the response that the client got.
 func (w *lateWorld) checkLate(c *lateCase, got apitest.Answer, deliver func() apitest.Answer) {
 	w.t.Helper()
@@ -230,9 +268,9 @@ func TestLateAttempt_EveryWritingRoute(t *testing.T) {
 	cases := lateCases()
 	var routes []request.Route
 	inLateWorld(t, "route table", func(w *lateWorld) { routes = w.AllRoutes() })
-	routes = slices.DeleteFunc(routes, func(r request.Route) bool { return r.Traits&request.Writes == 0 })
+	routes = slices.DeleteFunc(routes, func(r request.Route) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead })
 	if listed := len(cases) + len(unrepeatedRoutes); listed != len(routes) {
-		t.Errorf("%d routes are listed, want each of the %d writing routes once", listed, len(routes))
+		t.Errorf("%d routes are listed, want each of the %d routes that may write once", listed, len(routes))
 	}
 
 	for _, route := range routes {
@@ -240,7 +278,7 @@ func TestLateAttempt_EveryWritingRoute(t *testing.T) {
 		if ok {
 			t.Run(route.ID, func(t *testing.T) { testLateAttempts(t, &c) })
 		} else if unrepeatedRoutes[route.ID] == "" {
-			t.Errorf("%s (%s %s) writes: give it a Repeat and a lateCase, or list why it is never retried", route.ID, route.Method, route.Path)
+			t.Errorf("%s (%s %s) may write: give it a Repeat and a lateCase, or list why it needs none", route.ID, route.Method, route.Path)
 		}
 	}
 }
@@ -311,6 +349,8 @@ func testLateAttempts(t *testing.T, c *lateCase) {
 		w.checkLate(c, first, func() apitest.Answer { return retry })
 	})
 
+	testInterruptions(t, c)
+
 	inLateWorld(t, "the retry finds the change already made", func(w *lateWorld) {
 		w.run(c.setup...)
 		w.run(c.call)
@@ -326,4 +366,39 @@ func testLateAttempts(t *testing.T, c *lateCase) {
 		w.run(c.setup...)
 		w.checkLate(c, retry, func() apitest.Answer { return w.send(call, callKey, firstAttempt) })
 	})
+}
+
+// testInterruptions fails the first attempt after each of its commands. The retry must make the rest of the change, and no more.
+func testInterruptions(t *testing.T, c *lateCase) {
+	var want []string
+	inLateWorld(t, "no attempt is interrupted", func(w *lateWorld) {
+		w.run(c.setup...)
+		want = w.effects(func() { w.send(w.fill(c.call, "k"), callKey, firstAttempt) })
+	})
+
+	wasInterrupted := len(want) > 0
+	for commands := int64(1); wasInterrupted; commands++ {
+		wasInterrupted = false
+		inLateWorld(t, fmt.Sprint("the first attempt fails after command ", commands), func(w *lateWorld) {
+			w.run(c.setup...)
+			call := w.fill(c.call, "k")
+			done := w.effects(func() { wasInterrupted = w.sendInterrupted(call, commands).Status >= 500 })
+			isComplete := !wasInterrupted || slices.Equal(done, want) // a success may omit cleaning up, such as cancelling a timer
+			if isComplete {
+				w.run(c.newer...)
+			}
+
+			var retry apitest.Answer
+			rest := w.effects(func() { retry = w.send(call, callKey) })
+			if isComplete && len(rest) > 0 {
+				w.t.Errorf("the retry appended %v, want no change, because the first attempt has appended %v", rest, done)
+			}
+			if !isComplete && !slices.Contains(rest, want[len(want)-1]) {
+				w.t.Errorf("the attempts appended %v and %v, want the retry to complete %v", done, rest, want)
+			}
+			if wasInterrupted && retry.Status >= 300 {
+				w.t.Errorf("the retry got %d %s, want a success", retry.Status, retry.Body)
+			}
+		})
+	}
 }

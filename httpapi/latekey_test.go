@@ -13,6 +13,8 @@ import (
 	"cairn/httpapi/request"
 )
 
+const lateRows = `PUT /v1/projections/orders {"match":{"category":"order"},"key":"string(event.data.n)"}`
+
 // expectNoEvent requires that a request gets a status and appends nothing.
 func (w *lateWorld) expectNoEvent(status int, text string, headers ...string) {
 	w.t.Helper()
@@ -53,6 +55,51 @@ func TestCallKey_IsScopedToTheRequest(t *testing.T) {
 		w.send(`POST /v1/erasures {"tag":"ordre:1","reason":"r"}`, callKey).Check(w.t, http.StatusNotFound)
 		w.run(latePlaced)
 		w.send(`POST /v1/erasures {"tag":"order:1","reason":"r"}`, callKey).Check(w.t, http.StatusAccepted, `"events":1`)
+	})
+	eraseRow := func(row string) string {
+		return `POST /v1/erasures {"projection":"orders","row":"` + row + `","reason":"r"}`
+	}
+	inLateWorld(t, "a corrected row", func(w *lateWorld) {
+		w.run(latePlaced, lateRows)
+		w.send(eraseRow("11"), callKey).Check(w.t, http.StatusNotFound)
+		w.run(latePlaced)
+		w.send(eraseRow("1"), callKey).Check(w.t, http.StatusAccepted, `"events":2`)
+	})
+	inLateWorld(t, "a row that is newer than the key's erasure", func(w *lateWorld) {
+		w.run(latePlaced, lateRows)
+		w.send(eraseRow("1"), callKey).Check(w.t, http.StatusAccepted)
+		w.run(`POST /v1/streams/order-2/events {"type":"Placed","data":{"n":2}}`)
+		w.send(eraseRow("2"), callKey).CheckProblem(w.t, http.StatusConflict, api.CodeIDReused)
+	})
+}
+
+// A rejected erasure must not succeed later without the events that were appended since its rejection.
+func TestCallKey_RejectedErasureStaysRejected(t *testing.T) {
+	inLateWorld(t, "missing projection", func(w *lateWorld) {
+		const erase = `POST /v1/erasures {"projection":"orders","row":"1","tag":"order:1","reason":"r"}`
+		w.run(latePlaced)
+		w.send(erase, callKey).Check(w.t, http.StatusNotFound)
+		w.run(lateRows, latePlaced)
+		for range 2 {
+			w.send(erase, callKey).Check(w.t, http.StatusNotFound, "use a new key")
+		}
+		w.send(erase, "Idempotency-Key: new").Check(w.t, http.StatusAccepted, `"events":2`)
+		w.run(latePlaced)
+		w.expectNoEvent(http.StatusNotFound, erase, callKey)
+	})
+}
+
+func TestCallKey_RepeatReportsTransientFailure(t *testing.T) {
+	inLateWorld(t, "timer", func(w *lateWorld) {
+		w.run(`POST /v1/append {"in":"1h","events":[{"stream":"a","type":"T"}]}`)
+		cancel := w.fill(`DELETE /v1/timers/-?id=TIMER`, "k")
+		first := w.send(cancel, callKey, firstAttempt)
+		w.Store.Set(func() { w.Store.Indexed = errors.New("no leader") })
+		if a := w.send(cancel, callKey); a.Status < http.StatusInternalServerError {
+			w.t.Errorf("the repeat got %d %s without a leader, want an error that permits a retry", a.Status, a.Body)
+		}
+		w.Store.Set(func() { w.Store.Indexed = nil })
+		w.send(cancel, callKey).Check(w.t, first.Status)
 	})
 }
 

@@ -28,10 +28,7 @@ func (remover *Remover) planErasure(ctx context.Context, request api.ErasureRequ
 	}
 	target := eraseTargetOf(&request)
 	if request.Key != "" {
-		target.firstCommand = func() (uint64, error) {
-			recorded, err := remover.CallPosition(ctx)
-			return earliest(recorded, remover.FirstErasurePart(id)), err
-		}
+		target.firstCommand = func() (uint64, error) { return remover.firstErasureCommand(ctx, request.Key, id) }
 	}
 	return remover.Planner.PlanErasure(ctx, target)
 }
@@ -129,7 +126,7 @@ func (remover *Remover) ErasureID(ctx context.Context, key string) (string, erro
 		return event.NewID(), nil
 	}
 	err := remover.AwaitCurrent(ctx)
-	if remover.FirstErasurePart(key) > 0 {
+	if remover.firstErasurePart(key) > 0 {
 		return key, err
 	}
 	// Hash the key, because the ID is stored permanently and the key may contain personal data.

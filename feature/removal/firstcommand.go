@@ -25,14 +25,36 @@ func earliest(positions ...uint64) (lowest uint64) {
 	return lowest
 }
 
-// FirstErasurePart returns the position of the first system event of the erasure with this ID, or 0 if there is none.
-func (remover *Remover) FirstErasurePart(id string) uint64 {
+// firstErasurePart returns the position of the first system event of the erasure with this ID, or 0 if there is none.
+func (remover *Remover) firstErasurePart(id string) uint64 {
 	for part := range remover.Reads.Erasures().PartsAfter(0) {
 		if part.ID == id {
 			return part.Position
 		}
 	}
 	return 0
+}
+
+// firstErasureCommand returns the position of the first command of the request that has this key and erasure ID, or 0 if there is
+// none yet.
+func (remover *Remover) firstErasureCommand(ctx context.Context, key, id string) (uint64, error) {
+	recorded, err := remover.CallPosition(ctx)
+	part := remover.firstErasurePart(id)
+	if err != nil || part == 0 {
+		return recorded, err
+	}
+	v := remover.Reads.View(0)
+	defer v.Close()
+	e, err := v.Stored(part)
+	if err != nil {
+		return 0, err
+	}
+	// If the part records a call, CallPosition tells whether that is this one. Another request with the same key must see the
+	// newer events, or it would pass for a retry and keep them.
+	if e.AppendKey != "" && key != id {
+		return recorded, nil
+	}
+	return earliest(recorded, part), nil
 }
 
 // firstDeletionCommand returns the position of the first command of the deletion whose final event has the ID eventID. It

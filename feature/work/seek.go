@@ -35,18 +35,20 @@ func (s *Groups) PositionBefore(t int64) (uint64, error) {
 	return v.Position(), c.Err()
 }
 
-// Move pauses g, waits for its leases to finish, and moves its cursor to after. The pause expires automatically in
-// case this node fails before the move.
-func (s *Groups) Move(ctx context.Context, g *group.Group, after uint64) error {
+// Drain pauses g for a Move, waits for its leases to finish, and returns the position of the pause. The pause expires
+// automatically in case this node fails before the move.
+func (s *Groups) Drain(ctx context.Context, g *group.Group) (uint64, error) {
 	pause := event.GroupPaused{Name: g.Name, Paused: true, For: int64(DrainTime + moveTime)}
 	paused, err := s.Change(ctx, event.StreamGroups, event.TypeGroupPaused, pause)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	if err := s.awaitDrained(ctx, g); err != nil {
-		return err
-	}
-	_, err = s.Change(ctx, event.StreamGroups, event.TypeGroupMoved, event.GroupMoved{Name: g.Name, After: after, Paused: paused.First})
+	return paused.First, s.awaitDrained(ctx, g)
+}
+
+// Move moves the cursor of g to after, and ends the pause whose position Drain has returned.
+func (s *Groups) Move(ctx context.Context, g *group.Group, after, paused uint64) error {
+	_, err := s.Change(ctx, event.StreamGroups, event.TypeGroupMoved, event.GroupMoved{Name: g.Name, After: after, Paused: paused})
 	if refused, ok := errors.AsType[*fsm.RefusedError](err); ok && !refused.Transient {
 		return task.Reject(api.CodeClusterConflict, "%s", refused.Reason)
 	}

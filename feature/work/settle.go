@@ -111,6 +111,26 @@ func (s *Groups) Decide(ctx context.Context, g *group.Group, positions []uint64,
 	return n, nil
 }
 
+// WithoutParkedAfter returns positions without the events of g that were parked after the position limit.
+func (s *Groups) WithoutParkedAfter(g *group.Group, positions []uint64, limit uint64) (kept []uint64, err error) {
+	v := s.Reads.View(0)
+	defer v.Close()
+	for _, position := range positions {
+		isNewer := false
+		err := group.EachParked(v.State(), g, max(position, 1)-1, func(p group.Parked) (bool, error) {
+			isNewer = p.Position == position && p.By > limit
+			return false, nil
+		})
+		if err != nil {
+			return nil, err
+		}
+		if !isNewer {
+			kept = append(kept, position)
+		}
+	}
+	return kept, nil
+}
+
 // EachParked calls visit with batches of the positions of g's parked events, followed by its delayed events if delayed
 // is true. An event that is parked again during the iteration is not repeated.
 func (s *Groups) EachParked(ctx context.Context, g *group.Group, delayed bool, visit func(positions []uint64) error) error {

@@ -99,7 +99,11 @@ func (s *Service) seekGroup(x *request.Exchange, name string) error {
 	}
 
 	x.LiftDeadline()
-	if err := s.work.Move(request.AsSteps(ctx), g, target.after.N); err != nil { // not safe to retry blindly: a second seek would redeliver events processed since the first
+	paused, err := s.work.Drain(request.AsSteps(ctx), g)
+	if err == nil {
+		err = s.work.Move(ctx, g, target.after.N, paused)
+	}
+	if err != nil { // not safe to retry without a key: a second seek would redeliver events processed since the first
 		return s.ChangeErrorWith(err, "check the group's cursor before you seek again")
 	}
 	return s.answerGroup(ctx, x, http.StatusOK, name)

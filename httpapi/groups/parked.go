@@ -109,9 +109,17 @@ func repeatParked(x *request.Exchange, earlier request.Earlier) error {
 	return x.AnswerApplied(http.StatusOK, &api.ParkedDecided{Events: int(earlier.Result)})
 }
 
-// Decide calls [work.Groups.Decide] and invalidates cached status, even if the outcome is unknown.
+// Decide calls [work.Groups.Decide] and invalidates cached status, even if the outcome is unknown. A call skips the events
+// that were parked after it began, because an interrupted attempt may have decided on them before, or never seen them.
 func (s *Service) Decide(ctx context.Context, g *group.Group, positions []uint64, result string) (int, error) {
 	defer s.Decisions.Add(1)
+	begun, err := s.BeginCall(ctx)
+	if err == nil && begun > 0 {
+		positions, err = s.work.WithoutParkedAfter(g, positions, begun)
+	}
+	if err != nil {
+		return 0, err
+	}
 	return s.work.Decide(ctx, g, positions, result)
 }
 

@@ -1,6 +1,7 @@
 package processes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -19,6 +20,7 @@ func (s *Service) command(action string) func(*request.Exchange) error {
 		if err := readForm(x, request.MaxBody, &c); err != nil {
 			return err
 		}
+		c.ID = cmp.Or(c.ID, x.CallID()) // a retry finds the stored command by its ID
 		ctx := request.AsSteps(x.Within(request.AppendTimeout))
 		if err := s.AwaitCurrent(ctx); err != nil {
 			return err
@@ -68,7 +70,7 @@ func (s *Service) End(ctx context.Context, x *request.Exchange, name string, c *
 		return false, nil
 	}
 	if refusal, ok := errors.AsType[*process.Refusal](err); ok {
-		return false, request.Problemf(api.CodeConditionFailed, "workflow %s of %s cannot be ended: %v; remove the cause and repeat the request", c.Process, name, refusal)
+		return false, request.Problemf(api.CodeConditionFailed, "workflow %s of %s cannot be ended: %v; remove the cause and repeat the request, with a new Idempotency-Key if it had one", c.Process, name, refusal)
 	}
 	return err == nil && answer.State != api.ProcessEnded, err
 }

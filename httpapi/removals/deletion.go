@@ -69,10 +69,7 @@ func (s *Service) deleteStream(x *request.Exchange, name string) error {
 
 // resumeDeletion performs a deletion, or what an earlier attempt has left of it, and responds with its result.
 func (s *Service) resumeDeletion(ctx context.Context, x *request.Exchange, identity string, remove func(context.Context) (any, error)) error {
-	return x.Resume(ctx, identity, func(ctx context.Context, earlier request.Earlier) error {
-		if err := earlier.Rejection(); err != nil {
-			return err
-		}
+	return x.Resume(ctx, identity, func(ctx context.Context) error {
 		result, err := remove(ctx)
 		if err != nil {
 			return s.ChangeError(err) // advises a retry if the deletion may have committed

@@ -69,10 +69,13 @@ func TestErase_ReusedKey(t *testing.T) {
 		t.Run(test.second, func(t *testing.T) {
 			ts := people(t)
 			ts.Post("/v1/erasures", `{"reason":"r",`+test.first+`}`, "Idempotency-Key: k").Check(t, 202)
-			before := ts.Store.Count()
+			before := ts.Store.Last()
 			ts.Post("/v1/erasures", `{"reason":"`+test.reason+`",`+test.second+`}`, "Idempotency-Key: k").Check(t, test.status)
-			if n := ts.Store.Count() - before; n != 0 {
-				t.Errorf("the second request wrote %d events", n)
+			for _, e := range ts.Store.All() {
+				isOtherCall := e.Type == event.TypeCallConcluded && test.first != test.second
+				if e.Position > before && !isOtherCall {
+					t.Errorf("the second request wrote a %s event, want at most the record of another call", e.Type)
+				}
 			}
 		})
 	}

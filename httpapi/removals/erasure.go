@@ -82,18 +82,17 @@ func (s *Service) erase(x *request.Exchange) error {
 	if err != nil {
 		return s.ChangeError(err)
 	}
+	// The log stores a hash of the identity. That lets nobody test guesses of a row's key, because the log lacks the idempotency key.
+	// An erasure's ID is public, but a request that resumes by ID needs no record: the erasure's first part limits it.
 	identity := ""
-	if key != "" && s.remover.FirstErasurePart(id) == 0 { // otherwise the log has recorded the key already
-		selection := req
-		selection.Row = "" // even a hash of the row's key would let anyone test guesses
-		encoded, err := request.Encode(&selection)
+	if key != "" && key != id {
+		encoded, err := request.Encode(&req)
 		if err != nil {
 			return err
 		}
-		identity = "erasure " + id + string(encoded)
+		identity = "erasure " + strconv.Quote(key) + string(encoded)
 	}
-	// A rejection is not final for the key, because the client may remove its cause and repeat the request.
-	return x.Resume(ctx, identity, func(ctx context.Context, _ request.Earlier) error { return s.performErasure(ctx, x, req, id) })
+	return x.Resume(ctx, identity, func(ctx context.Context) error { return s.performErasure(ctx, x, req, id) })
 }
 
 // performErasure performs the erasure with this ID, or what an earlier attempt has left of it, and responds.

@@ -42,7 +42,7 @@ func (s *Service) Routes() []request.Route {
 				{Name: "dry_run", Form: "Flag", Text: "If `true`, report the affected events without erasing anything."},
 				{Name: "Idempotency-Key", Form: "string min=1 max=240", Text: "A retry with the same key resumes the erasure under the same ID, and keeps the events that were appended since it began. " +
 					"Needed to retry an erasure by row, because the first attempt removes the row. " +
-					"Reusing a key for another selection returns 409 `id-reused`."},
+					"A rejection is final for the key. Reusing a key for another selection returns 409 `id-reused`."},
 			},
 			Body: "ErasureRequest",
 			Responses: []request.Response{

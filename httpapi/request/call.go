@@ -3,11 +3,13 @@ package request
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -23,6 +25,9 @@ import (
 //  2. An attempt gives no final response until the log has recorded the digest. Normally the call's own event does that. If
 //     there is none, as after a rejection, the attempt first appends an event to $calls.
 //  3. An attempt that finds the call recorded responds with the outcome of the attempt that recorded it.
+//
+// An attempt can fail between a command and the record. A handler therefore makes its change with the command that concludes the
+// call. If it needs several commands, a retry must recognize the earlier ones (Exchange.CallID) or be limited (Node.BeginCall).
 //
 // Handlers run as they do without a key, so a repeat passes the same permission checks. A route only provides Route.Repeat.
 
@@ -64,7 +69,9 @@ type attempt struct {
 
 	isRecorded bool   // this attempt has recorded the call, or resumes a recorded call
 	hasSteps   bool   // this attempt has committed a step
+	isRepeat   bool   // a command of this attempt was rejected, because another attempt has recorded the call
 	result     uint64 // see event.CallConcluded.Result
+	transient  error  // the handler's error, if another attempt may not get it
 
 	isHolding bool         // the handler's response must wait for the record
 	status    int          // the status of the held response
@@ -91,6 +98,9 @@ func RepeatNothing(x *Exchange, _ Earlier) error { return x.AnswerNothing() }
 
 // RepeatOwn is the Route.Repeat of a route whose handler recognizes the effect of an earlier attempt, and responds accordingly.
 func RepeatOwn(x *Exchange, earlier Earlier) error {
+	if x.attempt.transient != nil {
+		return x.attempt.transient
+	}
 	if x.attempt.respond == nil {
 		return superseded(earlier)
 	}
@@ -117,6 +127,44 @@ func (x *Exchange) StepKey(appendKey string) string {
 		return appendKey
 	}
 	return idempotency.AsStep(appendKey, x.attempt.digest())
+}
+
+// CallID returns an ID that all attempts of the request's call share, or "" if the request belongs to no call.
+func (x *Exchange) CallID() string {
+	if x.attempt == nil {
+		return ""
+	}
+	digest := x.attempt.digest()
+	return hex.EncodeToString(digest[:])
+}
+
+// BeginCall returns a position that precedes the steps of every attempt of the call to which ctx belongs, or 0 if there is no
+// call that has steps. A handler whose steps must not affect what is newer than the call limits them to that position.
+func (n *Node) BeginCall(ctx context.Context) (uint64, error) {
+	a := n.attemptOf(ctx)
+	if a == nil || a.resumes {
+		return 0, nil
+	}
+	concluded, err := a.findEarlier()
+	if err != nil {
+		return 0, err
+	}
+	if concluded.Position > 0 {
+		a.isRepeat = true
+		return 0, errRepeated
+	}
+
+	// The beginning is recorded like a call of its own, so Apply accepts only one.
+	beginning := &attempt{x: a.x, identity: slices.Concat(a.identity, []string{"beginning"}), bodySum: a.bodySum}
+	begun, err := beginning.findEarlier()
+	if err != nil || begun.Position > 0 {
+		return begun.Position, err
+	}
+	if err := beginning.record(event.CallConcluded{Status: http.StatusAccepted}); err != nil && !IsRepeat(err) {
+		return 0, err
+	}
+	begun, err = beginning.findEarlier()
+	return begun.Position, err
 }
 
 // serveCall serves a route that has a Repeat. The key is not validated, because these routes have always ignored an invalid one.
@@ -154,32 +202,36 @@ func (x *Exchange) serveCall(route *Route) error {
 }
 
 // Resume serves a call that selects events and removes them with any number of commands. Its first command records it, so that
-// a later attempt can finish the work without selecting anything beyond that position: see Node.CallPosition.
+// a later attempt can finish the work without selecting anything beyond that position: see Node.CallPosition. A recorded
+// rejection is final.
 //
 // identity distinguishes the call from others, and is empty if the request has no key. remove does the work and responds. It is
 // called a second time if another attempt records the call first.
-func (x *Exchange) Resume(ctx context.Context, identity string, remove func(context.Context, Earlier) error) error {
+func (x *Exchange) Resume(ctx context.Context, identity string, remove func(context.Context) error) error {
 	if identity == "" {
-		return remove(ctx, Earlier{})
+		return remove(ctx)
 	}
 	if isSupported, err := x.recordsCalls(); err != nil {
 		return err
 	} else if !isSupported {
-		return remove(ctx, Earlier{})
+		return remove(ctx)
 	}
 
 	a := &attempt{x: x, identity: []string{identity}, resumes: true}
 	ctx = context.WithValue(ctx, attemptKey{}, a)
 	earlier, err := a.findEarlier()
 	if earlier.Position == 0 && err == nil {
-		earlier, err = a.run(func() error { return remove(ctx, Earlier{}) })
+		earlier, err = a.run(func() error { return remove(ctx) })
 	}
 	if earlier.Position == 0 {
 		return err
 	}
 	a.isRecorded = true
 	x.markRepeated(earlier)
-	return remove(ctx, earlier)
+	if rejection := earlier.Rejection(); rejection != nil {
+		return rejection
+	}
+	return remove(ctx)
 }
 
 // CallPosition returns the position of the event that records the call to which ctx belongs, or 0 if this node has applied none.
@@ -247,6 +299,9 @@ func (a *attempt) run(handle func() error) (Earlier, error) {
 		p := x.Node.ProblemOf(handleErr)
 		handleErr = p
 		outcome = event.CallConcluded{Status: p.StatusCode(), Code: string(p.Code)}
+		if !isFinalStatus(outcome.Status) && !a.isRepeat { // a handler may report errRepeated as an unknown outcome
+			a.transient = p
+		}
 	}
 	earlier, err := a.conclude(outcome)
 	if err != nil || earlier.Position > 0 {
@@ -262,6 +317,11 @@ func (a *attempt) run(handle func() error) (Earlier, error) {
 	return Earlier{}, a.respond()
 }
 
+// isFinalStatus reports whether a client stops retrying after a response with this status.
+func isFinalStatus(status int) bool {
+	return status < http.StatusInternalServerError && status != http.StatusTooManyRequests
+}
+
 // conclude records the call with the outcome of this attempt, if that is final. It returns the outcome of another attempt that has
 // recorded the call instead.
 func (a *attempt) conclude(outcome event.CallConcluded) (Earlier, error) {
@@ -275,16 +335,12 @@ func (a *attempt) conclude(outcome event.CallConcluded) (Earlier, error) {
 		return earlier, err
 	}
 
-	isFinal := outcome.Status < http.StatusInternalServerError && outcome.Status != http.StatusTooManyRequests
+	isFinal := isFinalStatus(outcome.Status)
 	isOnlyAttempt := a.x.Request.Header.Get(HeaderFirstAttempt) == "true"
 	if !isFinal || isOnlyAttempt && !a.hasSteps {
 		return Earlier{}, nil
 	}
-	command, err := event.SystemCommand(event.StreamCalls, event.TypeCallConcluded, outcome)
-	if err != nil {
-		return Earlier{}, err
-	}
-	_, err = a.x.Node.Commit(context.WithValue(a.x.Within(AppendTimeout), attemptKey{}, a), command)
+	err = a.record(outcome)
 	switch {
 	case IsRepeat(err):
 		return a.findEarlier()
@@ -294,6 +350,16 @@ func (a *attempt) conclude(outcome event.CallConcluded) (Earlier, error) {
 		return Earlier{}, a.x.Node.ChangeError(err)
 	}
 	return Earlier{}, nil
+}
+
+// record appends the event to $calls that records the call. It fails with errRepeated if there is a record already.
+func (a *attempt) record(outcome event.CallConcluded) error {
+	command, err := event.SystemCommand(event.StreamCalls, event.TypeCallConcluded, outcome)
+	if err != nil {
+		return err
+	}
+	_, err = a.commit(a.x.Within(AppendTimeout), command)
+	return err
 }
 
 // findEarlier returns the outcome of the attempt that has recorded the call, as far as this node has applied the log.
@@ -355,6 +421,7 @@ func (a *attempt) commit(ctx context.Context, c event.Command) (event.Outcome, e
 		if err := n.awaitApplied(ctx, o.AsOf()); err != nil {
 			return o, err
 		}
+		a.isRepeat = true
 		return o, errRepeated
 	case event.Accepted:
 		a.hasSteps = a.hasSteps || isStep
