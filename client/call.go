@@ -326,6 +326,9 @@ func (r *call) setHeaders(header http.Header) {
 	for name, value := range r.header {
 		header.Set(name, value)
 	}
+	if r.once {
+		preventResend(header)
+	}
 	if r.log != "" {
 		header.Set(headerLog, r.log)
 	}

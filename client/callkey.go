@@ -23,9 +23,10 @@ var errResent = errors.New("the connection broke during the request")
 // selfIdentified lists the last path segments of the POST requests whose retries are recognized by event IDs or fencing tokens.
 var selfIdentified = []string{"append", "events", "lease", "settle", "report"}
 
-// addKey gives a write an idempotency key, unless it has one, needs none, or is never retried.
+// addKey gives a write an idempotency key, unless it has one or needs none. A write that is never retried gets one too, because a
+// proxy may copy it.
 func (r *call) addKey() {
-	if !r.write || r.once || r.header[headerIdempotencyKey] != "" {
+	if !r.write || r.header[headerIdempotencyKey] != "" {
 		return
 	}
 	route, _, _ := strings.Cut(r.target, "?")
@@ -37,4 +38,12 @@ func (r *call) addKey() {
 	header[headerIdempotencyKey] = event.NewID()
 	r.header = header
 	r.isFirstAttempt = true
+}
+
+// preventResend keeps net/http from resending a request by itself, which it does for a key under the header's canonical name.
+func preventResend(header http.Header) {
+	if key, ok := header[headerIdempotencyKey]; ok {
+		delete(header, headerIdempotencyKey)
+		header[strings.ToLower(headerIdempotencyKey)] = key
+	}
 }

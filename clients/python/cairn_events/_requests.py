@@ -74,8 +74,8 @@ class Request:
                        self.alone, self.may_be_missing, self.is_final, self.outside_session, self.awaits_floor)
 
     def needs_key(self) -> bool:
-        """Report whether the request is a write that may be retried, and whose attempts a node cannot recognize without a key."""
-        if not self.write or self.once or self.header.get("Idempotency-Key"):
+        """Report whether the request is a write whose retries, or copies by a proxy, a node cannot recognize without a key."""
+        if not self.write or self.header.get("Idempotency-Key"):
             return False
         return self.method != "POST" or not self.target.partition("?")[0].endswith(_SELF_IDENTIFIED)
 

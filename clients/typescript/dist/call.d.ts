@@ -33,7 +33,7 @@ export interface Call {
     readonly isConclusive?: ((problem: Problem) => boolean) | undefined;
     readonly signal?: AbortSignal | undefined;
 }
-/** Reports whether a call is a write that may be retried, and whose attempts a node cannot recognize without a key. */
+/** Reports whether a call is a write whose retries, or copies by a proxy, a node cannot recognize without a key. */
 export declare function needsKey(call: Call): boolean;
 /** Returns an attempt of a call with a key. A first attempt that changes nothing needs no record in the log. */
 export declare function withKey(call: Call, key: string, isFirst: boolean): Call;

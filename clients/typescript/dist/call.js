@@ -1,8 +1,8 @@
 /** Matches the paths of the POST requests whose retries are recognized by event IDs or fencing tokens. */
 const selfIdentified = /^[^?]*\/(append|events|lease|settle|report)(\?|$)/;
-/** Reports whether a call is a write that may be retried, and whose attempts a node cannot recognize without a key. */
+/** Reports whether a call is a write whose retries, or copies by a proxy, a node cannot recognize without a key. */
 export function needsKey(call) {
-    if (!call.write || call.once || call.headers?.["idempotency-key"])
+    if (!call.write || call.headers?.["idempotency-key"])
         return false;
     return call.method !== "POST" || !selfIdentified.test(call.path);
 }

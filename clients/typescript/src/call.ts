@@ -39,9 +39,9 @@ export interface Call {
 /** Matches the paths of the POST requests whose retries are recognized by event IDs or fencing tokens. */
 const selfIdentified = /^[^?]*\/(append|events|lease|settle|report)(\?|$)/;
 
-/** Reports whether a call is a write that may be retried, and whose attempts a node cannot recognize without a key. */
+/** Reports whether a call is a write whose retries, or copies by a proxy, a node cannot recognize without a key. */
 export function needsKey(call: Call): boolean {
-  if (!call.write || call.once || call.headers?.["idempotency-key"]) return false;
+  if (!call.write || call.headers?.["idempotency-key"]) return false;
   return call.method !== "POST" || !selfIdentified.test(call.path);
 }
 
