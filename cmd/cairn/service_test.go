@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"log/slog"
 	"net/http"
@@ -62,8 +63,26 @@ func TestRestore_UsesServiceSettings(t *testing.T) {
 	}
 }
 
-// On a node, each command that is given the service's archive uses the service's endpoint and keys. The shell's own endpoint is
-// on loopback too, so that no request leaves the machine if that fails.
+// shellWithoutStore leaves the environment without an endpoint or an identity. The missing CA bundle disables every https
+// endpoint, including Amazon's, so that no request leaves the machine if a test fails.
+func shellWithoutStore(t *testing.T) {
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") {
+			without(t, name)
+		}
+	}
+	without(t, "CAIRN_ID", "CAIRN_DATA", "CAIRN_ARCHIVE", "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL_STS",
+		"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_CONFIG_FILE") // the tests' commands set these
+	home := t.TempDir()
+	for name, value := range map[string]string{
+		"HOME": home, "XDG_CONFIG_HOME": home, "AWS_CA_BUNDLE": filepath.Join(home, "missing"), "AWS_REGION": "test", "AWS_EC2_METADATA_DISABLED": "true",
+	} {
+		t.Setenv(name, value)
+	}
+}
+
+// On a node, each command that is given the service's archive uses the service's endpoint and keys, unless the user has
+// selected either.
 func TestArchiveCommands_UseServiceStore(t *testing.T) {
 	const log = "/0190a5b6-7c00-7000-8000-0000000000b2"
 	var mu sync.Mutex
@@ -90,33 +109,39 @@ func TestArchiveCommands_UseServiceStore(t *testing.T) {
 	if err := os.WriteFile(settings, []byte(lines), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for name, value := range map[string]string{
-		"AWS_ENDPOINT_URL": store("shell"), "AWS_REGION": "test", "AWS_EC2_METADATA_DISABLED": "true", "AWS_CONFIG_FILE": os.DevNull,
-		"AWS_SHARED_CREDENTIALS_FILE": os.DevNull, "XDG_CONFIG_HOME": t.TempDir(),
+	shell := store("shell")
+	const check, service = "check s3://backups/cairn", "service with key k"
+	for _, c := range []struct{ command, variable, config, want string }{
+		{command: check, want: service},
+		{command: "verify s3://backups/cairn" + log, want: service},
+		{command: "restore s3://backups/cairn --data " + t.TempDir(), want: service},
+		{command: "cluster adopt-archive s3://backups/cairn" + log, want: service},
+		{command: "check s3://backups/cairn-of-another"},
+		{command: check, variable: "AWS_ENDPOINT_URL=" + shell, want: "shell with key "},
+		{command: check, variable: "AWS_PROFILE=auditor"},
+		{command: check, variable: "AWS_ACCESS_KEY_ID=own"},
+		{command: check, config: "[default]\nendpoint_url=" + shell + "\naws_access_key_id=own\naws_secret_access_key=s\n", want: "shell with key own"},
 	} {
-		t.Setenv(name, value)
-	}
-	without(t, "AWS_PROFILE", "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_FULL_URI",
-		"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")
-
-	for command, want := range map[string]string{
-		"check s3://backups/cairn":                         "service with key k",
-		"verify s3://backups/cairn" + log:                  "service with key k",
-		"restore s3://backups/cairn --data " + t.TempDir(): "service with key k",
-		"cluster adopt-archive s3://backups/cairn" + log:   "service with key k",
-		"check s3://backups/cairn-of-another":              "shell with key ",
-	} {
-		without(t, "CAIRN_ID", "CAIRN_DATA", "CAIRN_ARCHIVE", "AWS_ENDPOINT_URL_S3", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
-		err := execute(t.Context(), &cli.App{SettingsFile: settings}, strings.Fields(command), strings.NewReader(""), io.Discard, io.Discard)
+		shellWithoutStore(t)
+		if name, value, ok := strings.Cut(c.variable, "="); ok {
+			t.Setenv(name, value)
+		}
+		if c.config != "" {
+			dir := filepath.Join(os.Getenv("HOME"), ".aws")
+			if err := errors.Join(os.Mkdir(dir, 0o700), os.WriteFile(filepath.Join(dir, "config"), []byte(c.config), 0o600)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		err := execute(t.Context(), &cli.App{SettingsFile: settings}, strings.Fields(c.command), strings.NewReader(""), io.Discard, io.Discard)
 		mu.Lock()
 		got := slices.Compact(requests)
 		requests = nil
 		mu.Unlock()
-		if !slices.Equal(got, []string{want}) {
-			t.Errorf("%s has sent requests to %q (%v), want %q", command, got, err, want)
+		if strings.Join(got, ", ") != c.want {
+			t.Errorf("%s %s has sent requests to %q (%v), want %q", c.variable, c.command, got, err, c.want)
 		}
 		if os.Getenv("CAIRN_ID") != "" {
-			t.Errorf("%s has taken the name of the service's node", command)
+			t.Errorf("%s has taken the name of the service's node", c.command)
 		}
 	}
 }

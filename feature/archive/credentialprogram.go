@@ -40,7 +40,7 @@ func (p credentialProgram) Retrieve(ctx context.Context) (aws.Credentials, error
 	command := exec.CommandContext(ctx, words[0], words[1:]...)
 	command.Stdout = &output
 	command.WaitDelay = outputWait
-	killWithChildren(command)
+	confine(command)
 	if err := command.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
 		return aws.Credentials{}, fmt.Errorf("credential_process %s: %w; run it as the same user to see its messages", words[0], err)
 	}

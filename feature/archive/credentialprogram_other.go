@@ -4,4 +4,4 @@ package archive
 
 import "os/exec"
 
-func killWithChildren(*exec.Cmd) {}
+func confine(*exec.Cmd) {}

@@ -140,7 +140,10 @@ func (s *settings) sdkProvider(ctx context.Context) (aws.CredentialsProvider, er
 				o.Client = sts.New(usual.Options(), forRoles, s.replaceRoleSource)
 			}
 		}),
-		config.WithWebIdentityRoleCredentialOptions(func(o *stscreds.WebIdentityRoleOptions) { o.Client = tokenService }),
+		config.WithWebIdentityRoleCredentialOptions(func(o *stscreds.WebIdentityRoleOptions) {
+			o.Client = tokenService
+			readTokenAsAccount(o)
+		}),
 		config.WithSSOProviderOptions(s.directSSO),
 		config.WithSSOTokenProviderOptions(s.directSSORefresh),
 	)

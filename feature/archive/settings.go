@@ -197,3 +197,20 @@ func awsFile(variable, name string) string {
 type SettingError struct{ error }
 
 func (e *SettingError) Unwrap() error { return e.error }
+
+// IsConfigured reports whether the user has selected an endpoint or an identity, in the environment or by having an AWS file.
+func IsConfigured() bool {
+	for _, variable := range os.Environ() {
+		name, value, _ := strings.Cut(variable, "=")
+		for _, prefix := range []string{
+			"AWS_ENDPOINT_URL", "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "AWS_ACCESS_KEY", "AWS_SECRET_", "AWS_SESSION_TOKEN", "AWS_PROFILE",
+			"AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE", "AWS_ROLE_ARN", "AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_",
+		} {
+			if value != "" && strings.HasPrefix(name, prefix) {
+				return true
+			}
+		}
+	}
+	_, configErr := os.Stat(awsFile("AWS_CONFIG_FILE", "config"))
+	return configErr == nil || credentialsFile() != "" || allowsMetadata(os.Getenv("AWS_EC2_METADATA_DISABLED"))
+}

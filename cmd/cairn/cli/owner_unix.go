@@ -24,8 +24,8 @@ func owner(path string) (uid, gid int, err error) {
 // directory. The node's service runs as that user and must be able to open all files that are
 // written here, even after a crash.
 func ActAsOwner(dir string) error {
-	uid, gid, err := owner(dir)
-	if os.Geteuid() != 0 || err != nil || uid == 0 { // a missing directory is reported later, when it is opened
+	uid, gid, ok := OtherOwner(dir)
+	if !ok { // a missing directory is reported later, when it is opened
 		return nil
 	}
 	if err := errors.Join(syscall.Setgroups([]int{gid}), syscall.Setgid(gid), syscall.Setuid(uid)); err != nil {
@@ -52,4 +52,10 @@ func ChownFunc(dir string) func(path string) error {
 			return errors.Join(err, os.Lchown(path, uid, gid))
 		})
 	}
+}
+
+// OtherOwner returns the owner of dir. ok is true if this process is root and dir belongs to another user.
+func OtherOwner(dir string) (uid, gid int, ok bool) {
+	uid, gid, err := owner(dir)
+	return uid, gid, os.Geteuid() == 0 && err == nil && uid != 0
 }

@@ -53,20 +53,19 @@ func asService(a *cli.App, dir string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	return true, setMissing(settings)
+	return true, importSettings(settings, data)
 }
 
 // useServiceStore is like asService for a place in the bucket and prefix to which the service archives. It copies only the
-// settings that the service needs to reach its store, and none that describe the node.
+// settings that the service needs to reach its store, and none that describe the node. It copies nothing if the user has
+// selected an endpoint or an identity, because a mixture could send one party's credentials to the other's store.
 func useServiceStore(a *cli.App, place string) error {
-	if !archive.IsBucket(place) {
+	if !archive.IsBucket(place) || archive.IsConfigured() {
 		return nil
 	}
-	settings, _, err := serviceSettings(a)
-	if err != nil { // the place may be unrelated to the service, or the user may have credentials of their own
-		if len(archive.Settings()) == 0 {
-			fmt.Fprintf(a.Stderr, "cairn: warning: %v, if %s is its archive\n", err, words.Printable(place))
-		}
+	settings, data, err := serviceSettings(a)
+	if err != nil { // the place may be unrelated to the service
+		fmt.Fprintf(a.Stderr, "cairn: warning: %v, if %s is its archive\n", err, words.Printable(place))
 		return nil
 	}
 	own := settings["CAIRN_ARCHIVE"]
@@ -74,6 +73,21 @@ func useServiceStore(a *cli.App, place string) error {
 		return nil
 	}
 	maps.DeleteFunc(settings, func(name, _ string) bool { return strings.HasPrefix(name, "CAIRN_") })
+	return importSettings(settings, data)
+}
+
+// importSettings is like setMissing for the settings of the service. The service may be able to write its AWS
+// files, so root acts on those as the owner of the data directory.
+func importSettings(settings map[string]string, data string) error {
+	isImported := func(name string) bool { return settings[name] != "" && os.Getenv(name) == "" }
+	uid, gid, isOther := cli.OtherOwner(data)
+	if isOther && (isImported("AWS_CONFIG_FILE") || isImported("AWS_SHARED_CREDENTIALS_FILE")) {
+		service := &archive.Account{UID: uid, GID: gid, Env: []string{"HOME=" + data, "PATH=" + os.Getenv("PATH")}}
+		for name, value := range settings {
+			service.Env = append(service.Env, name+"="+value)
+		}
+		archive.UseAccount(service)
+	}
 	return setMissing(settings)
 }
 
