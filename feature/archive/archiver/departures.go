@@ -28,6 +28,11 @@ type departures struct {
 type departure struct {
 	archive.Uploader
 	lastArrival time.Time // counted from when this process noticed the departure, so it needs no other node's clock
+
+	// The upload can have undone the erasures up to lastPermit, which is read once after lastArrival. Later erasures do not
+	// raise it, so that a steady series of them cannot prolong the wait.
+	hasArrived bool
+	lastPermit uint64
 }
 
 var errDeparturesUnknown = errors.New("the archive is not checked yet for uploads of former members")
@@ -73,8 +78,12 @@ func (a *Archiver) settleDepartures(ctx context.Context) {
 		}
 	}
 
+	var known []departure
+	if previous != nil {
+		known = previous.left
+	}
 	d := &departures{members: members, next: time.Now().Add(archiveHeads * a.every)}
-	if d.left, d.err = a.findDepartures(ctx, members, previous); d.err == nil {
+	if d.left, d.err = a.findDepartures(ctx, members, known); d.err == nil {
 		d.left, d.err = a.eraseForDeparted(ctx, d.left)
 	}
 	if !archive.KeptUntil(d.err).IsZero() { // each attempt reads all affected files again
@@ -85,33 +94,28 @@ func (a *Archiver) settleDepartures(ctx context.Context) {
 	}
 }
 
-// findDepartures returns the uploaders that are not members. previous may be nil.
-func (a *Archiver) findDepartures(ctx context.Context, members []string, previous *departures) (left []departure, err error) {
+// findDepartures returns the uploaders that are not members. Those in known keep their progress.
+func (a *Archiver) findDepartures(ctx context.Context, members []string, known []departure) (left []departure, err error) {
 	uploaders, err := a.archive.Uploaders(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("check the archive for uploads of former members: %w", err)
-	}
-	lastArrivals := map[string]time.Time{}
-	if previous != nil {
-		for _, u := range previous.left {
-			lastArrivals[u.File] = u.lastArrival
-		}
 	}
 	for _, u := range uploaders {
 		if u.Server == a.id || slices.Contains(members, u.Server) {
 			continue
 		}
-		lastArrival, known := lastArrivals[u.File]
-		if !known {
-			lastArrival = a.archive.LastArrival(time.Now())
+		d := departure{lastArrival: a.archive.LastArrival(time.Now())}
+		if i := slices.IndexFunc(known, func(k departure) bool { return k.File == u.File }); i >= 0 {
+			d = known[i]
 		}
-		left = append(left, departure{u, lastArrival})
+		d.Uploader = u
+		left = append(left, d)
 	}
 	return left, nil
 }
 
-// eraseForDeparted settles each departure whose last upload has arrived, and returns the others. It repeats only the erasures
-// that this node has already applied to the archive, because its regular pass for any later one is still to come.
+// eraseForDeparted settles each departure whose last upload has arrived, and returns the others. Deleting a record ends the wait
+// on all nodes, so this node must first have repeated every erasure that any of them can have applied before that upload.
 func (a *Archiver) eraseForDeparted(ctx context.Context, left []departure) (remaining []departure, failure error) {
 	through := uint64(0)
 	if request := a.wipeRequest.Load(); request != nil && request.done.Load() { // read first, because the eraser resets it after recording it
@@ -121,8 +125,12 @@ func (a *Archiver) eraseForDeparted(ctx context.Context, left []departure) (rema
 	through = min(max(through, a.machine.Storage().SweptPosition()), permittedPosition)
 
 	for _, u := range left {
+		if !u.hasArrived && time.Now().After(u.lastArrival) {
+			_, u.hasArrived = a.catchUp(ctx)
+			u.lastPermit, _ = a.machine.Erasures().LastPermit()
+		}
 		var err error
-		done := time.Now().After(u.lastArrival)
+		done := u.hasArrived && through >= u.lastPermit
 		if done && u.Swept < through {
 			_, done, err = a.remove(ctx, event.StreamErasures, u.Swept, through, new(retries))
 		}

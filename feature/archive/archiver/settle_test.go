@@ -1,0 +1,96 @@
+package archiver_test
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"cairn/feature/archive"
+	"cairn/internal/testutil/eventually"
+	"cairn/server/node"
+	"cairn/server/node/nodetest"
+)
+
+// recordStore counts the listings of uploaders' records. It can fail those, and the removal of old versions.
+type recordStore struct {
+	archive.Store
+	listings              atomic.Int64
+	listFails, purgeFails atomic.Bool
+	neverUploads          bool // reject the node's own record, and so all its uploads
+}
+
+func (s *recordStore) Put(ctx context.Context, name string, data archive.Contents, fresh bool) error {
+	if s.neverUploads && strings.Contains(name, "/uploaders/") {
+		return errors.New("the upload has failed")
+	}
+	return s.Store.Put(ctx, name, data, fresh)
+}
+
+func (s *recordStore) List(ctx context.Context, dir string) ([]archive.File, error) {
+	if strings.HasSuffix(dir, "/uploaders/") {
+		s.listings.Add(1)
+		if s.listFails.Load() {
+			return nil, errors.New("the listing has failed")
+		}
+	}
+	return s.Store.List(ctx, dir)
+}
+
+func (s *recordStore) Purge(ctx context.Context, dir string, wanted func(string) bool) error {
+	if s.purgeFails.Load() {
+		return errors.New("the purge has failed")
+	}
+	return s.Store.Purge(ctx, dir, wanted)
+}
+
+// restartWithRecord restarts a node that archives to dir, which now acts as a bucket with the record of a server's crashed run.
+func restartWithRecord(t *testing.T, w *nodetest.Node, dir, server string, neverUploads bool) (store *recordStore, hasRecord func() bool) {
+	record := filepath.Join(dir, w.Machine().LogID(), "uploaders", server+".crashed")
+	w.Stop()
+	if err := errors.Join(os.MkdirAll(filepath.Dir(record), 0o700), os.WriteFile(record, []byte(`{"swept":0}`), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	store = &recordStore{Store: archive.NewFolder(nil, dir), neverUploads: neverUploads}
+	w.Options.Archive, w.Options.ArchiveStore = fakeBucket(t), store
+	w.Start()
+	return store, func() bool {
+		_, err := os.Stat(record)
+		return err == nil
+	}
+}
+
+// archivedSecret starts a node, and waits until dir has a payload of the subject customer:9.
+func archivedSecret(t *testing.T, dir string) *nodetest.Node {
+	w := nodetest.Start(t, "n1", func(o *node.Options) { nodetest.OnFiles(o); nodetest.Archiving(dir)(o) })
+	w.Name("Secretia", "customer:9", 1)
+	w.AwaitArchive()
+	return w
+}
+
+// The other nodes stop waiting once a record is gone. A node that lags behind an erasure must therefore keep the record,
+// because it may be removed before it completes that erasure.
+func TestDeparture_LaggingNodeKeepsRecord(t *testing.T) {
+	dir := t.TempDir()
+	w := archivedSecret(t, dir)
+	store, hasRecord := restartWithRecord(t, w, dir, "former", false /* neverUploads */)
+	store.purgeFails.Store(true)
+	erasure := w.Erase("customer:9")
+	eventually.True(t, "the erasure to fail in the archive", func() bool { return w.Log.Contains("the purge has failed") })
+	before := store.listings.Load()
+	eventually.True(t, "the node to consider the record", func() bool {
+		w.Parts().Archiver.EndLateUploads()
+		return !hasRecord() || store.listings.Load() >= before+3
+	})
+	if !hasRecord() {
+		t.Fatal("the node has deleted the record before it has applied the erasure to the archive")
+	}
+	store.purgeFails.Store(false)
+	eventually.True(t, "the erasure to complete", func() bool {
+		w.Parts().Archiver.EndLateUploads()
+		return erasureOn(w, erasure.ID).Gone && !hasRecord()
+	})
+}
