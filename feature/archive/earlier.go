@@ -105,7 +105,7 @@ func (a *Archiver) eraseOther(ctx context.Context, log *Summary, shared uint64, 
 	other := log.archived
 	ownLog := a.Log.LogID()
 	listed, err := list(ctx, a.Store, other.dir)
-	if err != nil || other.Erased[ownLog] >= r.Through {
+	if err != nil || other.Erased[ownLog] >= r.Through && !r.Again {
 		return listed.last, err
 	}
 	begun := time.Now() // the sweep may miss uploads that take effect after this
@@ -141,7 +141,7 @@ func (a *Archiver) eraseOther(ctx context.Context, log *Summary, shared uint64, 
 	if other.Erased == nil {
 		other.Erased = map[string]uint64{}
 	}
-	other.Erased[ownLog] = r.Through
+	other.Erased[ownLog] = max(other.Erased[ownLog], r.Through)
 	return listed.last, a.putMark(ctx, other.dir, other.mark)
 }
 

@@ -28,6 +28,8 @@ type Removal struct {
 	// Clean lists the files of a snapshot that the node took after wiping the payloads, which need not be removed. Only its
 	// fields Wiped and Files are used. It may be nil.
 	Clean *State
+	// Again makes EraseEarlier check even the archives that record the removal as done, because of a late upload.
+	Again bool
 }
 
 // Remove replaces every archived file that may contain the payloads. They must already have been removed from the local

@@ -134,7 +134,10 @@ func (a *Archiver) eraseForDeparted(ctx context.Context, left []departure) (rema
 		if done && u.Swept < through {
 			_, done, err = a.remove(ctx, event.StreamErasures, u.Swept, through, new(retries))
 		}
-		if done {
+		if done && through > 0 { // it may have died while it rewrote a file of an earlier log
+			err = a.eraseRelatedAgain(ctx, through)
+		}
+		if done && err == nil {
 			err = a.archive.Dismiss(ctx, u.File)
 		}
 		if !done || err != nil {
@@ -143,4 +146,14 @@ func (a *Archiver) eraseForDeparted(ctx context.Context, left []departure) (rema
 		failure = errors.Join(failure, err)
 	}
 	return remaining, failure
+}
+
+// eraseRelatedAgain repeats the erasures up to position through in the archives of related logs. It disregards those that this
+// cluster may not modify, which the regular pass reports.
+func (a *Archiver) eraseRelatedAgain(ctx context.Context, through uint64) error {
+	result := a.eraseRelated(ctx, through, true /* again */)
+	result.archives = slices.DeleteFunc(result.archives, func(other archive.Earlier) bool {
+		return errors.Is(other.Err, archive.ErrInUse) || errors.Is(other.Err, archive.ErrNotAdopted)
+	})
+	return result.remainingErr()
 }

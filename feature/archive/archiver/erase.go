@@ -116,22 +116,12 @@ func (a *Archiver) wipeRelatedArchives(ctx context.Context, permittedPosition ui
 		return
 	}
 
-	result := relatedArchivesResult{erasurePosition: permittedPosition}
 	if permittedPosition == 0 { // no erasure may be wiped yet
-		a.relatedResult.Store(&result)
+		a.relatedResult.Store(&relatedArchivesResult{})
 		return
 	}
 
-	_, restoredAt, err := a.lastRestore()
-	if err == nil {
-		removal := archive.Removal{
-			Events:  (*positions.Set)(nil).With(a.machine.Erasures().PositionsThrough(permittedPosition)),
-			Through: permittedPosition,
-		}
-		a.runWhileUploading(ctx, func() { result.archives, err = a.archive.EraseEarlier(ctx, removal, restoredAt) })
-	}
-
-	result.err = err
+	result := a.eraseRelated(ctx, permittedPosition, false /* again */)
 	if ctx.Err() != nil {
 		return
 	}
@@ -153,6 +143,22 @@ func (a *Archiver) wipeRelatedArchives(ctx context.Context, permittedPosition ui
 		a.logger.Warn("cannot remove erased payloads from the archives of earlier logs; retrying", "error", remainingErr)
 	}
 	a.relatedResult.Store(&result)
+}
+
+// eraseRelated runs one pass over the archives of related logs. again is archive.Removal.Again.
+func (a *Archiver) eraseRelated(ctx context.Context, through uint64, again bool) relatedArchivesResult {
+	result := relatedArchivesResult{erasurePosition: through}
+	_, restoredAt, err := a.lastRestore()
+	if err == nil {
+		removal := archive.Removal{
+			Events:  (*positions.Set)(nil).With(a.machine.Erasures().PositionsThrough(through)),
+			Through: through,
+			Again:   again,
+		}
+		a.runWhileUploading(ctx, func() { result.archives, err = a.archive.EraseEarlier(ctx, removal, restoredAt) })
+	}
+	result.err = err
+	return result
 }
 
 // lastRestore returns the position and time of the log's latest restore or recovery, or zero values if there was none.

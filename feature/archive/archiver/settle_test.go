@@ -94,3 +94,37 @@ func TestDeparture_LaggingNodeKeepsRecord(t *testing.T) {
 		return erasureOn(w, erasure.ID).Gone && !hasRecord()
 	})
 }
+
+// A node may die while it rewrites a file of an earlier log. Its upload can arrive after that log is marked as erased.
+func TestDeparture_RepeatsErasureInEarlierLog(t *testing.T) {
+	dir := t.TempDir()
+	old := archivedSecret(t, dir)
+	old.Append(200) // seals the segment
+	old.AwaitArchive()
+	segment := filepath.Join(dir, old.Machine().LogID(), "log", "00000000000000000001.seg")
+	old.Stop()
+	inFlight, err := os.ReadFile(segment)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w, _ := nodetest.Restore(t, "r1", dir)
+	w.Stop()
+	nodetest.Archiving(dir)(&w.Options)
+	w.Start()
+	w.AwaitArchive()
+	adopt(t, w)
+	erasure := w.Erase("customer:9")
+	w.AwaitGone(erasure.ID, 1)
+
+	_, hasRecord := restartWithRecord(t, w, dir, "former", false /* neverUploads */)
+	if err := os.WriteFile(segment, inFlight, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	eventually.True(t, "the erasure to complete again", func() bool {
+		w.Parts().Archiver.EndLateUploads()
+		return !hasRecord() && erasureOn(w, erasure.ID).Gone
+	})
+	if stored, err := os.ReadFile(segment); err != nil || string(stored) == string(inFlight) {
+		t.Errorf("the late upload into the earlier log was not replaced (%v)", err)
+	}
+}
