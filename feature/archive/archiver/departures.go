@@ -53,10 +53,10 @@ func (a *Archiver) departureErr(erasurePosition uint64) error {
 			return errors.Join(&archive.LateError{Upload: upload, Until: u.lastArrival}, d.err)
 		}
 	}
-	if len(d.left) > 0 {
-		return nil
+	if errors.Is(d.err, errDeparturesUnknown) { // there may be more
+		return d.err
 	}
-	return d.err
+	return nil
 }
 
 // settleDepartures looks for departed uploaders if the members have changed, and repeats the erasures for those whose last
@@ -94,11 +94,11 @@ func (a *Archiver) settleDepartures(ctx context.Context) {
 	}
 }
 
-// findDepartures returns the uploaders that are not members. Those in known keep their progress.
+// findDepartures returns the uploaders that are not members. Those in known keep their progress, even if it fails.
 func (a *Archiver) findDepartures(ctx context.Context, members []string, known []departure) (left []departure, err error) {
 	uploaders, err := a.archive.Uploaders(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("check the archive for uploads of former members: %w", err)
+		return known, fmt.Errorf("%w: %w", errDeparturesUnknown, err)
 	}
 	for _, u := range uploaders {
 		if u.Server == a.id || slices.Contains(members, u.Server) {

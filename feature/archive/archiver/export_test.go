@@ -36,3 +36,11 @@ func CopyDetector(dir *datadir.Dir, period time.Duration) func(archive.Claim) bo
 	d := newCopyDetector(dir, period)
 	return func(c archive.Claim) bool { return d.check(c) != nil }
 }
+
+// LateUploadsEnd returns when the last upload of a former member can arrive, or zero if the node knows of none.
+func (a *Archiver) LateUploadsEnd() time.Time {
+	if known := a.departed.Load(); known != nil && len(known.left) > 0 {
+		return known.left[0].lastArrival
+	}
+	return time.Time{}
+}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"cairn/feature/archive"
 	"cairn/internal/testutil/eventually"
@@ -126,5 +127,26 @@ func TestDeparture_RepeatsErasureInEarlierLog(t *testing.T) {
 	})
 	if stored, err := os.ReadFile(segment); err != nil || string(stored) == string(inFlight) {
 		t.Errorf("the late upload into the earlier log was not replaced (%v)", err)
+	}
+}
+
+func TestDeparture_FailedListingKeepsWait(t *testing.T) {
+	dir := t.TempDir()
+	w := archivedSecret(t, dir)
+	store, _ := restartWithRecord(t, w, dir, "former", false /* neverUploads */)
+	var end time.Time
+	eventually.True(t, "the node to notice the record", func() bool {
+		end = w.Parts().Archiver.LateUploadsEnd()
+		return !end.IsZero()
+	})
+	store.listFails.Store(true)
+	eventually.True(t, "an erasure that the record does not affect to report the failure", func() bool {
+		return strings.Contains(w.Parts().Archiver.ErasureStatus(0, true).Reason, "the listing has failed")
+	})
+	store.listFails.Store(false)
+	before := store.listings.Load()
+	eventually.True(t, "more listings", func() bool { return store.listings.Load() >= before+2 })
+	if got := w.Parts().Archiver.LateUploadsEnd(); !got.Equal(end) {
+		t.Errorf("after a failed listing, the wait ends at %v, want %v as before", got, end)
 	}
 }
