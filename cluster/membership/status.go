@@ -91,6 +91,9 @@ type Archive struct {
 	Position uint64 `json:"position,omitzero"` // last archived event position as of Moment
 	Failure  string `json:"failure,omitzero"`  // why the node cannot archive the log; "" if it can
 	Notice   string `json:"notice,omitzero"`   // a warning for the operator that does not prevent archiving
+
+	// Retracted is when the archive was last found to lack events, in Unix nanoseconds. Recovery points up to then are void.
+	Retracted int64 `json:"retracted,omitzero"`
 }
 
 // Role is a member's role in Raft.

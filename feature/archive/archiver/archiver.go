@@ -87,7 +87,7 @@ type Archiver struct {
 
 	// The loop goroutine owns the remaining fields.
 	own       membership.Archive // the status that this node reports to its peers
-	confirmed recoveryPoint      // the last one that any node has announced, unless this node has found it to be void
+	confirmed recoveryPoint      // the last one that any node has announced, void if own.Retracted has reached it
 	through   uint64             // last archived position, while this node is the active uploader
 	saved     int64              // bytes saved by segment compression as of the last upload
 	uploaded  time.Time          // when the last upload began
@@ -219,17 +219,17 @@ func noteArchive(dir *datadir.Dir, place string) (err error) {
 func (a *Archiver) publish() {
 	state := a.own
 	state.Notice = a.notice()
-	if state.Failure != "" && state.Moment == 0 { // during an outage, no node can confirm a newer one
+	if state.Failure != "" && state.Moment == 0 && a.confirmed.moment > state.Retracted { // during an outage, no node can confirm a newer one
 		state.Moment = a.confirmed.moment
 		state.Position = a.confirmed.position
 	}
 	a.state.Store(&state)
 }
 
-// retract withdraws the recovery point that this node announced. It also schedules a new signed tree head, because that
-// may be lost too.
+// retract withdraws the recovery point that any node has announced. It also schedules a new signed tree head, because
+// that may be lost too.
 func (a *Archiver) retract() {
-	a.confirmed = recoveryPoint{}
+	a.own.Retracted = max(a.own.Retracted, a.confirmed.moment, a.cluster.Clock())
 	a.own.Moment = 0
 	a.own.Position = 0
 	a.headed = 0
@@ -321,6 +321,7 @@ func (a *Archiver) step(ctx context.Context) {
 		if err := a.update(ctx); err != nil {
 			a.dropState()
 			a.failed(ctx, err)
+			a.checkConfirmed(ctx)
 		}
 		return
 	}
@@ -336,6 +337,18 @@ func (a *Archiver) step(ctx context.Context) {
 		}
 	}
 	a.checkShared(ctx, keeper)
+}
+
+// checkConfirmed retracts the recovery point that a failing uploader still reports, if the archive ends before it.
+func (a *Archiver) checkConfirmed(ctx context.Context) {
+	if a.confirmed.moment <= a.own.Retracted {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, archiveLeave) // the store may hang
+	defer cancel()
+	if last, err := a.archive.Last(ctx); err == nil && last < a.confirmed.position {
+		a.retract()
+	}
 }
 
 // standDown resets the upload state when this node is no longer the active uploader.
@@ -366,6 +379,11 @@ func (a *Archiver) standDown() {
 // takeTurn reports whether this node is the active uploader. If another node is, keeper is that node.
 func (a *Archiver) takeTurn(ctx context.Context) (keeper *membership.Member, turn bool) {
 	members := a.cluster.Status(ctx).Members
+	for _, m := range members {
+		if m.Archive != nil {
+			a.own.Retracted = max(a.own.Retracted, m.Archive.Retracted)
+		}
+	}
 	id := archivist(members)
 	if id == a.id {
 		a.own.Active = true // step clears this when another node takes over

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -87,5 +88,61 @@ func TestArchive_OutageKeepsRecoveryPoint(t *testing.T) {
 	_, applied := leader.Machine().Applied()
 	if s.Archive.Restorable.Before(before.Restorable) || s.Archive.Position < before.Position || s.Archive.Position >= applied {
 		t.Errorf("during the outage, the status has %+v, want the last confirmed point, which is no earlier than %+v", s.Archive, before)
+	}
+}
+
+// refusingEvents is a store that rejects the uploads of events while down is set.
+type refusingEvents unreachable
+
+func (s refusingEvents) Put(ctx context.Context, name string, data archive.Contents, fresh bool) error {
+	if strings.Contains(name, "/log/") || strings.Contains(name, "/recent/") {
+		return unreachable(s).Put(ctx, name, data, fresh)
+	}
+	return s.Store.Put(ctx, name, data, fresh)
+}
+
+// If the archive loses events and no node can store them again, no node may report the recovery point from before.
+func TestArchive_LossVoidsRecoveryPoint(t *testing.T) {
+	t.Parallel()
+	for _, loss := range []string{"the first segment", "all events during an outage"} {
+		t.Run(loss, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			var down atomic.Bool
+			options := func(o *node.Options) {
+				nodetest.Archiving(dir)(o)
+				o.ArchiveStore = refusingEvents{archive.NewFolder(nil, dir), &down}
+			}
+			leader := nodetest.Start(t, "n1", options)
+			nodes := []*nodetest.Node{leader, nodetest.Start(t, "n2", options, leader.Gossip), nodetest.Start(t, "n3", options, leader.Gossip)}
+			eventually.True(t, "three voters", func() bool { return leader.Voters() == 3 })
+			leader.Append(200) // seals a segment
+			leader.AwaitArchive()
+			eventually.True(t, "all nodes to learn a recovery point", func() bool {
+				return !slices.ContainsFunc(nodes, func(w *nodetest.Node) bool { return w.Parts().Archiver.Archived() < 200 })
+			})
+			var s api.Cluster
+			allFail := func() bool {
+				s = api.Cluster{}
+				leader.Ask(t, "GET", "/v1/cluster", "", &s)
+				return len(s.Members) == 3 && !slices.ContainsFunc(s.Members, func(m api.Member) bool { return !m.Alive || m.ArchiveError == "" })
+			}
+
+			down.Store(true)
+			defer down.Store(false)
+			log := filepath.Join(dir, leader.Machine().LogID())
+			lost := []string{"log/00000000000000000001.seg"}
+			if loss == "all events during an outage" {
+				leader.Append(10)
+				eventually.True(t, "all nodes to fail", allFail)
+				lost = []string{"log", "recent"}
+			}
+			for _, name := range lost {
+				if err := os.RemoveAll(filepath.Join(log, name)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			eventually.True(t, "all nodes to fail without a recovery point", func() bool { return allFail() && s.Archive.Restorable.IsZero() })
+		})
 	}
 }
