@@ -20,7 +20,7 @@ import (
 //   - Before a process first uploads events or rows, it stores LOG/uploaders/<server>.<run>.
 //   - It deletes that file when it stops, unless an upload may still take effect.
 //   - If the server leaves the cluster and its file remains, the other nodes wait for Late, repeat the erasures that it had
-//     not completed, and delete the file.
+//     not completed, and delete the file. If the server restarts instead, its next run does the same.
 //
 // Each run has its own file, so that a late deletion cannot remove the record of the next run.
 const uploadersDir = "uploaders/"
@@ -28,6 +28,7 @@ const uploadersDir = "uploaders/"
 // Uploader describes a process whose uploads may still take effect.
 type Uploader struct {
 	Server string `json:"-"`
+	Run    string `json:"-"`
 	File   string `json:"-"` // full name of its record in the store
 	// Swept is the position up to which it has completed all erasures. None of its uploads has their payloads.
 	Swept uint64 `json:"swept"`
@@ -59,7 +60,6 @@ func (a *Archiver) register(ctx context.Context) error {
 		return nil
 	}
 
-	isFirst := r.file != own.File
 	r.file = own.File
 	r.stored = false
 	b, _ := json.Marshal(own) // a number cannot fail to encode
@@ -68,24 +68,7 @@ func (a *Archiver) register(ctx context.Context) error {
 	}
 	r.swept = own.Swept
 	r.stored = true
-	if isFirst {
-		a.dismissEarlierRuns(ctx, own.File)
-	}
 	return nil
-}
-
-// dismissEarlierRuns deletes the other records of this server, because CutOff makes this run responsible for their uploads.
-// Failures are only logged: a leftover record can delay an erasure, but not make it incomplete.
-func (a *Archiver) dismissEarlierRuns(ctx context.Context, ownFile string) {
-	all, err := a.Uploaders(ctx)
-	for _, u := range all {
-		if u.Server == a.Server && u.File != ownFile {
-			err = errors.Join(err, a.Dismiss(ctx, u.File))
-		}
-	}
-	if err != nil {
-		a.Logger.Info("cannot delete the archive's record of an earlier run", "error", err)
-	}
 }
 
 func (a *Archiver) swept() uint64 {
@@ -155,6 +138,7 @@ func uploaders(ctx context.Context, store Store, dir string) (found []Uploader, 
 			u.Swept = 0
 		}
 		u.Server = name[:dot]
+		u.Run = name[dot+1:]
 		u.File = f.Name
 		found = append(found, u)
 	}

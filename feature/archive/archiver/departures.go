@@ -24,7 +24,7 @@ type departures struct {
 	err     error     // why the comparison or the repeated erasures failed
 }
 
-// departure is an uploader whose server is no longer a member.
+// departure is an uploader whose server is no longer a member, or an earlier run of this server.
 type departure struct {
 	archive.Uploader
 	lastArrival time.Time // counted from when this process noticed the departure, so it needs no other node's clock
@@ -50,6 +50,9 @@ func (a *Archiver) departureErr(erasurePosition uint64) error {
 	for _, u := range d.left {
 		if u.Swept < erasurePosition {
 			upload := fmt.Sprintf("an upload of %s, which has left the cluster without a clean shutdown,", nodeid.Of(u.Server))
+			if u.Server == a.id {
+				upload = "an upload that was cut off"
+			}
 			return errors.Join(&archive.LateError{Upload: upload, Until: u.lastArrival}, d.err)
 		}
 	}
@@ -94,17 +97,21 @@ func (a *Archiver) settleDepartures(ctx context.Context) {
 	}
 }
 
-// findDepartures returns the uploaders that are not members. Those in known keep their progress, even if it fails.
+// findDepartures returns the uploaders that have ended. Those in known keep their progress, even if it fails.
 func (a *Archiver) findDepartures(ctx context.Context, members []string, known []departure) (left []departure, err error) {
 	uploaders, err := a.archive.Uploaders(ctx)
 	if err != nil {
 		return known, fmt.Errorf("%w: %w", errDeparturesUnknown, err)
 	}
 	for _, u := range uploaders {
-		if u.Server == a.id || slices.Contains(members, u.Server) {
+		ended := time.Now()
+		switch {
+		case u.Server == a.id && u.Run != a.archive.Run:
+			ended = a.archive.CutOff
+		case u.Server == a.id, slices.Contains(members, u.Server):
 			continue
 		}
-		d := departure{lastArrival: a.archive.LastArrival(time.Now())}
+		d := departure{lastArrival: a.archive.LastArrival(ended)}
 		if i := slices.IndexFunc(known, func(k departure) bool { return k.File == u.File }); i >= 0 {
 			d = known[i]
 		}

@@ -150,3 +150,12 @@ func TestDeparture_FailedListingKeepsWait(t *testing.T) {
 		t.Errorf("after a failed listing, the wait ends at %v, want %v as before", got, end)
 	}
 }
+
+// A server deletes the record of its own crashed run once no upload can arrive, even if it never uploads again.
+func TestDeparture_OwnEarlierRun(t *testing.T) {
+	dir := t.TempDir()
+	w := archivedSecret(t, dir)
+	server := w.Cluster().ServerIDs()[0]
+	_, hasRecord := restartWithRecord(t, w, dir, server, true /* neverUploads */)
+	eventually.True(t, "the node to delete its earlier record", func() bool { return !hasRecord() })
+}
