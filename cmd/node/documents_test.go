@@ -23,6 +23,7 @@ var elsewhere = []struct{ command, by string }{
 	{"docker ", "scripts/containers.sh"},
 	{"make ", "scripts/smoke.sh and the other steps of CI"},
 	{"kubectl ", "nothing, because it needs Kubernetes"},
+	{"aws s3api ", "nothing, because it needs the AWS CLI"},
 	{"sudo ", "scripts/systemd.sh"},
 	{"scripts/cluster.sh ", "scripts/smoke.sh"},
 	{"scripts/break-", "scripts/smoke.sh for the first of them"},

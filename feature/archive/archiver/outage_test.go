@@ -14,6 +14,7 @@ import (
 	"cairn/client/api"
 	"cairn/feature/archive"
 	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )
@@ -103,6 +104,7 @@ func (s refusingEvents) Put(ctx context.Context, name string, data archive.Conte
 
 // If the archive loses events and no node can store them again, no node may report the recovery point from before.
 func TestArchive_LossVoidsRecoveryPoint(t *testing.T) {
+	sample.Long(t)
 	t.Parallel()
 	for _, loss := range []string{"the first segment", "all events during an outage"} {
 		t.Run(loss, func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 
 	"cairn/feature/archive"
 	"cairn/internal/testutil/eventually"
+	"cairn/internal/testutil/sample"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
 )
@@ -98,6 +99,7 @@ func TestDeparture_LaggingNodeKeepsRecord(t *testing.T) {
 
 // A node may die while it rewrites a file of an earlier log. Its upload can arrive after that log is marked as erased.
 func TestDeparture_RepeatsErasureInEarlierLog(t *testing.T) {
+	sample.Long(t)
 	dir := t.TempDir()
 	old := archivedSecret(t, dir)
 	old.Append(200) // seals the segment
