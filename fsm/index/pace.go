@@ -55,13 +55,15 @@ func (s *store) awaitSpace(j *job, size int) error {
 	}
 	for hasWaited := false; j.inputBytes-written > s.spareBytes(); hasWaited = true {
 		switch {
+		case s.waiting.Load() > 0: // a write or a savepoint may be waiting for it
+			return nil
 		case s.isFreeingSpace.Load() && j.isDeferrable: // it may omit the tombstones, and so copy the dropped rows
 			return errNoSpace
 		case s.purges.Load() > 0 && hasWaited: // its input predates the purge, which would wait for it
 			return pebble.ErrCancelledCompaction
 		case s.purges.Load() > 0: // a purge must complete, and usually frees space
 			return nil
-		case s.waiting.Load() > 0 || s.above.Load() >= l0StopWrites/2: // writes stall without it, or soon will
+		case s.above.Load() >= l0StopWrites/2: // writes will soon stall without it
 			return nil
 		case written > 0: // it must not keep its output while it waits
 			return pebble.ErrCancelledCompaction

@@ -150,11 +150,12 @@ func TestCompaction_AwaitsSpace(t *testing.T) {
 		resolve func(s *store, spare *atomic.Int64)
 		want    error
 	}{
-		"space is freed":             {func(_ *store, spare *atomic.Int64) { spare.Store(inputBytes) }, nil},
-		"a write stalls":             {func(s *store, _ *atomic.Int64) { s.stalled() }, nil},
-		"level 0 is deep":            {func(s *store, _ *atomic.Int64) { s.above.Store(l0StopWrites / 2) }, nil},
-		"a purge begins":             {func(s *store, _ *atomic.Int64) { s.purges.Add(1) }, pebble.ErrCancelledCompaction},
-		"dropped rows are compacted": {func(s *store, _ *atomic.Int64) { s.isFreeingSpace.Store(true) }, errNoSpace},
+		"space is freed":                       {func(_ *store, spare *atomic.Int64) { spare.Store(inputBytes) }, nil},
+		"a write stalls":                       {func(s *store, _ *atomic.Int64) { s.stalled() }, nil},
+		"a write stalls during CompactDropped": {func(s *store, _ *atomic.Int64) { s.stalled(); s.isFreeingSpace.Store(true) }, nil},
+		"level 0 is deep":                      {func(s *store, _ *atomic.Int64) { s.above.Store(l0StopWrites / 2) }, nil},
+		"a purge begins":                       {func(s *store, _ *atomic.Int64) { s.purges.Add(1) }, pebble.ErrCancelledCompaction},
+		"dropped rows are compacted":           {func(s *store, _ *atomic.Int64) { s.isFreeingSpace.Store(true) }, errNoSpace},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var spare atomic.Int64
