@@ -109,7 +109,7 @@ func (f *Folds) needsReplay(v *View, g *projection.Generation) (from uint64, nee
 // startReplay begins a window if lead needs one and one is free.
 func (f *Folds) startReplay(v *View, lead *projection.Generation) (started bool, err error) {
 	from, needed, err := f.needsReplay(v, lead)
-	if !needed || err != nil || !f.hasSpaceForWindow(lead) {
+	if !needed || err != nil || f.lacksSpaceForWindow(lead) {
 		return false, err
 	}
 	plan := f.nextWindow(lead)
@@ -124,7 +124,7 @@ func (f *Folds) startReplay(v *View, lead *projection.Generation) (started bool,
 			return false, err
 		}
 		isNearby := from <= folded+fold.BatchWindow && folded < job.to
-		if !needed || !isNearby || isLive(g) != isLive(lead) {
+		if !needed || !isNearby || isLive(g) != isLive(lead) || f.lacksSpaceForWindow(g) {
 			continue
 		}
 		targets = append(targets, fold.Target{Generation: g, Folded: folded})
@@ -183,7 +183,7 @@ func (f *Folds) runReplay(job *replayJob, c *projection.Catalog, targets []fold.
 			f.estimate(position, job.generations)
 		},
 		Rest: func(worked time.Duration) {
-			if !f.hasSpaceForWindow(job.generations[0]) {
+			if slices.ContainsFunc(job.generations, f.lacksSpaceForWindow) {
 				job.isCancelled.Store(true)
 			}
 			if !f.isUrgent(job) {

@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"cairn/event"
+	"cairn/feature/removal"
 	"cairn/feature/rows"
 	"cairn/fsm"
 	"cairn/fsm/fold"
@@ -17,59 +18,145 @@ import (
 	"cairn/internal/space"
 )
 
-// A build pauses long before appends would stop, and a live projection only if it writes much to a full disk. Both resume
-// without a further append, and the rows of a deleted projection are dropped without one.
-func TestFolds_DiskSpace(t *testing.T) {
+// Amounts of free space, in bytes.
+const (
+	diskReserve = 100
+	diskAmple   = 10 * diskReserve
+	diskTight   = diskReserve + diskReserve/4
+	diskAtLimit = diskReserve + 1 // appends are about to stop
+	diskFull    = 1
+)
+
+// copiesDefinition keeps a copy of the events of appendLarge.
+const copiesDefinition = `{"match":{"category":"large"}}`
+
+// diskScript is a machine whose free disk space the test sets.
+type diskScript struct {
+	t    *testing.T
+	m    *Node
+	l    *Ledger
+	free atomic.Int64
+}
+
+func runDiskScript(t *testing.T, script func(*testing.T, *diskScript)) {
 	synctest.Test(t, func(t *testing.T) {
-		const reserve = 100
-		var free atomic.Int64
-		m, l := OpenMachine(t, vfs.NewMem(), func(o *fsm.Options) {
+		s := &diskScript{t: t, l: NewLedger(t)}
+		s.free.Store(diskAmple)
+		s.m = OpenMachine(t, vfs.NewMem(), func(o *fsm.Options) {
 			o.Room = func() space.Room {
-				return space.Room{Free: free.Load(), Reserve: reserve, Full: free.Load() < reserve/2}
+				free := s.free.Load()
+				return space.Room{Free: free, Reserve: diskReserve, Full: free < diskReserve/2}
 			}
-		}), NewLedger(t)
-		defer m.Close()
-		expect := func(freeBytes int64, name string, wantPaused bool) {
-			t.Helper()
-			free.Store(freeBytes)
-			time.Sleep(time.Minute)
-			g := m.Catalog().Newest(name)
-			isBehind := m.Folds().Folded(g.ID).Position < m.Position()
-			if isPaused := m.Folds().IsPaused(g); isPaused != wantPaused || isBehind != wantPaused {
-				t.Fatalf("with %d bytes free, %s is paused: %v, and behind: %v; want %v", freeBytes, name, isPaused, isBehind, wantPaused)
-			}
-		}
-		free.Store(10 * reserve)
-		Outcomes(t, m, l.Logs)
-		Define(t, l, m, "live", TotalDefinition)
-		Define(t, l, m, "copies", `{"match":{"category":"large"}}`)
+		})
+		defer s.m.Close()
+		Outcomes(t, s.m, s.l.Logs)
+		script(t, s)
+	})
+}
 
-		free.Store(reserve + 1)
-		c, err := rows.DefineCommand(m.Machine, "build", []byte(TotalDefinition))
-		if err != nil {
-			t.Fatal(err)
-		}
-		Decided(t, m, l.Add(c))
-		depositMany(t, l, m, 10)
-		expect(reserve+1, "build", true)
-		expect(1, "live", false)
-		expect(2*reserve, "build", false)
+// appendLarge appends events whose copies exceed what a small projection may write.
+func (s *diskScript) appendLarge() {
+	for i := range 200 {
+		large := One(fmt.Sprint("large-", i), "Stored", func(e *event.Event) { e.Data = fmt.Appendf(nil, `{"text":"%050000d"}`, 0) })
+		Decided(s.t, s.m, s.l.Add(Appended(large)))
+	}
+}
 
-		free.Store(1)
-		depositMany(t, l, m, 3*fold.BatchEvents)
-		expect(1, "live", false)
-		for i := range 200 {
-			large := One(fmt.Sprint("large-", i), "Stored", func(e *event.Event) { e.Data = fmt.Appendf(nil, `{"text":"%050000d"}`, 0) })
-			Decided(t, m, l.Add(Appended(large)))
-		}
-		expect(1, "copies", true)
-		expect(reserve/2, "copies", false)
+// build defines a projection without activating it.
+func (s *diskScript) build(freeBytes int64, name, definition string) {
+	s.t.Helper()
+	s.free.Store(freeBytes)
+	s.accept(rows.DefineCommand(s.m.Machine, name, []byte(definition)))
+}
 
-		keys := fold.KeysOf(m.Catalog().Newest("build"))
-		Decided(t, m, l.Add(SystemCommand(t, event.StreamProjections, event.TypeProjectionDeleted, event.ProjectionDeleted{Name: "build"})))
+func (s *diskScript) accept(c event.Command, err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	if o := Decided(s.t, s.m, s.l.Add(c)); !o.OK() {
+		s.t.Fatalf("the outcome is %+v, want success", o)
+	}
+}
+
+func (s *diskScript) expect(freeBytes int64, name string, wantPaused bool) {
+	s.t.Helper()
+	s.free.Store(freeBytes)
+	time.Sleep(time.Minute)
+	g := s.m.Catalog().Newest(name)
+	isBehind := s.m.Folds().Folded(g.ID).Position < s.m.Position()
+	if isPaused := s.m.Folds().IsPaused(g); isPaused != wantPaused || isBehind != wantPaused {
+		s.t.Fatalf("with %d bytes free, %s is paused: %v, and behind: %v; want %v", freeBytes, name, isPaused, isBehind, wantPaused)
+	}
+}
+
+// Only a large build pauses, long before appends would stop. It resumes without a further append, and the rows of a deleted
+// projection are dropped without one.
+func TestFolds_DiskSpace(t *testing.T) {
+	runDiskScript(t, func(t *testing.T, s *diskScript) {
+		s.appendLarge()
+		depositMany(t, s.l, s.m, 10)
+		s.build(diskTight, "small", TotalDefinition)
+		s.build(diskTight, "build", copiesDefinition)
+		s.expect(diskTight, "small", false)
+		s.expect(diskTight, "build", true)
+		s.expect(diskAmple, "build", false)
+
+		keys := fold.KeysOf(s.m.Catalog().Newest("build"))
+		s.accept(event.SystemCommand(event.StreamProjections, event.TypeProjectionDeleted, event.ProjectionDeleted{Name: "build"}))
 		time.Sleep(time.Minute)
-		if left, _, _, err := m.RawIndex().Rows(keys.All(), nil, 1, nil); len(left) > 0 || err != nil || m.Storage().DropCount() != 1 {
+		if left, _, _, err := s.m.RawIndex().Rows(keys.All(), nil, 1, nil); len(left) > 0 || err != nil || s.m.Storage().DropCount() != 1 {
 			t.Errorf("a minute after its deletion, the projection has the records %q (%v), want none", left, err)
 		}
+	})
+}
+
+// A full rebuild for an erasure may use the reserve. Like an active projection that is behind, it pauses only on a full disk.
+func TestFolds_DiskSpaceForErasure(t *testing.T) {
+	runDiskScript(t, func(t *testing.T, s *diskScript) {
+		Define(t, s.l, s.m, "copies", copiesDefinition)
+		s.appendLarge()
+		s.accept(Erasing(t, s.m, s.m.Position()), nil)
+		s.free.Store(diskFull)
+		s.accept(rows.RedefineCommand(s.m.Machine, s.m.Catalog().Newest("copies")))
+		s.expect(diskFull, "copies", true)
+		s.expect(diskReserve-1, "copies", false)
+	})
+}
+
+// A paused build resumes when the purge of deleted rows waits for it, but leaves the reserve.
+func TestFolds_DiskSpaceForDeletion(t *testing.T) {
+	runDiskScript(t, func(t *testing.T, s *diskScript) {
+		s.appendLarge()
+		s.build(diskTight, "copies", copiesDefinition)
+		Deleted(t, s.l, s.m, removal.DeleteTarget{Stream: "large-0"})
+		if !PermitDeletionWipes(t, s.l, s.m, func() {}) {
+			t.Fatal("the deletion has no wipe permit")
+		}
+		expectPurge := func(wantDone bool) {
+			t.Helper()
+			if done, err := s.m.Storage().DropDeletedRowHistory(t.Context(), s.m.Position(), fsm.AllRows); done != wantDone || err != nil {
+				t.Fatalf("the history of the deleted row is dropped: %v (%v), want %v", done, err, wantDone)
+			}
+		}
+		s.expect(diskTight, "copies", true)
+		s.free.Store(diskAtLimit)
+		expectPurge(false)
+		s.expect(diskAtLimit, "copies", true)
+		s.expect(diskTight, "copies", false)
+		expectPurge(true)
+	})
+}
+
+// What has caught up never pauses: an active projection serves reads, and a finished build can be activated.
+func TestFolds_DiskSpaceWhenCaughtUp(t *testing.T) {
+	runDiskScript(t, func(t *testing.T, s *diskScript) {
+		Define(t, s.l, s.m, "active", copiesDefinition)
+		s.build(diskAmple, "finished", copiesDefinition)
+		s.expect(diskAmple, "finished", false)
+		s.free.Store(diskFull)
+		s.appendLarge()
+		s.expect(diskFull, "active", false)
+		s.expect(diskFull, "finished", false)
 	})
 }

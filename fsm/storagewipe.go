@@ -311,6 +311,7 @@ func (s *Storage) DropDeletedRowHistory(ctx context.Context, through uint64, sco
 			}
 			if s.lags(g, through) {
 				done = false
+				s.folds.notePurgeNeeds(g, through)
 			} else if err := fold.DropRowHistory(img.index, v.Deletions, g, deletion); err != nil {
 				return err
 			}

@@ -133,8 +133,11 @@ func TestDelete_ReasonsToWait(t *testing.T) {
 func TestDelete_RowHistoryWaitsForMatchingBuilds(t *testing.T) {
 	for category, wantDone := range map[string]bool{"user": true, "order": false} {
 		s := newShop(t, func(o *fsm.Options) {
-			o.Room = func() space.Room { return space.Room{Free: 1, Reserve: 1} } // pauses all builds
+			o.Room = func() space.Room { return space.Room{Free: 1, Reserve: 1} } // pauses large builds
 		})
+		for i := range 200 {
+			s.commit(Appended(One(fmt.Sprint(category, "-large", i), "Stored", func(e *event.Event) { e.Data = fmt.Appendf(nil, `{"text":"%050000d"}`, 0) })))
+		}
 		s.begin("rows", `{"match":{"category":"`+category+`"}}`)
 		Deleted(t, s.l, s.Node, removal.DeleteTarget{Stream: "order-1"})
 		if !PermitDeletionWipes(t, s.l, s.Node, func() {}) {

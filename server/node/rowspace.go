@@ -2,8 +2,8 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"strings"
 
 	"cairn/feature/task"
 )
@@ -49,18 +49,20 @@ func (r *rowReclaimer) step(ctx context.Context) error {
 	return nil
 }
 
-// reportPausedBuilds returns an error while this node lacks the space to build a projection, because that needs an operator.
+// reportPausedBuilds returns an error while this node lacks the space to build or update a projection, because that needs an operator.
 func (n *Node) reportPausedBuilds(context.Context) error {
-	var names []string
+	var errs []error
 	for _, g := range n.machine.Catalog().Generations() {
-		if n.machine.Folds().IsPaused(g) {
-			names = append(names, g.Name)
+		if !n.machine.Folds().IsPaused(g) {
+			continue
+		}
+		freeMiB := n.disk.Room().Free >> 20
+		if g.Live > 0 {
+			errs = append(errs, fmt.Errorf("projection %s cannot catch up, because the disk has only %d MiB free: free some space", g.Name, freeMiB))
+		} else {
+			errs = append(errs, fmt.Errorf("the build of %s is paused, because the disk has only %d MiB free: free some space, or discard the build",
+				g.Name, freeMiB))
 		}
 	}
-	if len(names) == 0 {
-		return nil
-	}
-	room := n.disk.Room()
-	return fmt.Errorf("builds are paused, because the disk has %d MiB free and they leave %d MiB for appends: "+
-		"free some space, or discard the build of %s", room.Free>>20, room.TightBelow()>>20, strings.Join(names, ", "))
+	return errors.Join(errs...)
 }
