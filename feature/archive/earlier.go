@@ -135,6 +135,9 @@ func (a *Archiver) eraseOther(ctx context.Context, log *Summary, shared uint64, 
 	if err := s.purge(ctx); err != nil {
 		return listed.last, err
 	}
+	if last := a.lastArrival(s, begun); last.After(begun) { // a rewrite for an earlier erasure has this one's payloads
+		return listed.last, &LateError{Upload: "an upload that was cut off", Until: last}
+	}
 	if err := a.checkNoLateUpload(ctx, log, restoredAt, begun); err != nil {
 		return listed.last, err
 	}

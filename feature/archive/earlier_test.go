@@ -1,11 +1,13 @@
 package archive_test
 
 import (
+	"bytes"
 	"errors"
 	"maps"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cairn/event"
@@ -115,6 +117,49 @@ func TestArchiver_EraseEarlierRecordsUploads(t *testing.T) {
 	if err := erase(); err == nil || len(store.late) > 0 {
 		t.Errorf("after StopUploads, got %d uploads and the error %v, want an error and no upload", len(store.late), err)
 	}
+}
+
+// The rewrite of an earlier log's file for one erasure arrives late, and brings back the payload of the next erasure.
+func TestArchiver_EraseEarlierAwaitsOwnUpload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store, old, own := &delaying{remote: newRemote(t), purging: func() {}}, archivetest.New(t), archivetest.New(t)
+		own.ID, own.Continues = restoredID, []event.Ancestor{{Log: old.LogID(), Position: 6}}
+		for _, n := range []*archivetest.Log{old, own} {
+			n.Add(5, 1, "first")
+			n.Add(1, 1, "second")
+		}
+		a := newArchiver(own, store)
+		upload(t, newArchiver(old, store))
+		upload(t, a)
+		archivetest.Adopt(t, store, own.ID)
+		erase := func(through uint64, positions ...uint64) error {
+			remove(t, own, positions...)
+			found, err := a.EraseEarlier(t.Context(), archivetest.Erasure(positions, through), time.Unix(0, old.Time))
+			if must(t, err); len(found) != 1 {
+				t.Fatalf("got %+v, want one earlier log", found)
+			}
+			return found[0].Err
+		}
+
+		store.hold = old.LogID() + "/"
+		if err := erase(100, 5); !errors.Is(err, archive.ErrUnknown) {
+			t.Fatalf("got %v, want an upload with an unknown outcome", err)
+		}
+		store.hold = ""
+		if err := erase(101, 5, 6); !errors.As(err, new(*archive.LateError)) {
+			t.Fatalf("while that upload may still arrive: got %v, want a *LateError", err)
+		}
+		for name, late := range store.late {
+			must(t, store.Put(t.Context(), name, bytes.NewReader(late), false))
+		}
+		time.Sleep(16 * time.Minute)
+		must(t, erase(101, 5, 6))
+		for name, content := range contents(t, store.remote) {
+			if strings.HasPrefix(name, old.LogID()) && strings.Contains(content, "second") {
+				t.Errorf("%s has the erased payload after the erasure has completed", name)
+			}
+		}
+	})
 }
 
 // The archived state of a log that is still in use may contain rows derived from wiped payloads. The erasure removes those rows
