@@ -24,7 +24,7 @@ func (n *Node) register() {
 		task.Gauge("cairn_disk_free_bytes", "Free bytes on the disk of the data directory; 0 if unknown.", func() float64 { return float64(n.disk.Room().Free) }),
 		task.Gauge("cairn_disk_reserve_bytes", "Free bytes reserved for essential operations. Appends are rejected unless a quorum of voters has more free space than this.", func() float64 { return float64(n.disk.Room().Reserve) }),
 		task.Gauge("cairn_archive_failing", "1 if this node can't store the log in the archive; 0 if it can, or has none.", n.archiver.Failing),
-		task.Gauge("cairn_archive_age_seconds", "Age of the newest restore point that this node archived, or time since it started; 0 without an archive. Use the minimum across the nodes that share an archive.", n.archiver.Age),
+		task.Gauge("cairn_archive_age_seconds", "Age of the newest restore point that this node archived, or time since it first used the archive; 0 without an archive. Use the minimum across the nodes that share an archive.", n.archiver.Age),
 		task.Gauge("cairn_deleted_data_age_seconds", "Age of the oldest deletion or erasure whose data may still be on this node's disk; 0 if there is none.", n.eraser.DeletedDataAge),
 		task.Gauge("cairn_standby", "1 if this node runs with -standby, otherwise 0.", func() float64 { return oneIf(n.options.Cluster.Standby) }),
 		task.Gauge("cairn_log_superseded", "1 if a standby of this node's cluster was recovered as a new log, otherwise 0.", func() float64 { return oneIf(n.cluster.Superseded() != nil) }),

@@ -49,6 +49,9 @@ type Archive struct {
 	CutOff  time.Time `json:"cut_off,omitzero"`
 	// Claim is the serial number of the node's latest claim on the archive.
 	Claim int64 `json:"claim,omitzero"`
+	// SafeAt is the last recovery point that the node had announced when it renewed that claim, or else the time at which it
+	// began to use this archive. It keeps a restart from hiding how far the archive is behind.
+	SafeAt time.Time `json:"safe_at,omitzero"`
 	// AheadOf is the ID of the node's log if the archive has events of that log which the node lacks.
 	AheadOf string `json:"ahead_of,omitzero"`
 	// AheadTo is the last position that the archive had then.

@@ -75,7 +75,7 @@ type Archiver struct {
 	occupied atomic.Pointer[error]     // result of MayBootstrap; nil until the archive has been checked
 	ready    atomic.Bool               // the node has caught up at least once since startup
 	archived atomic.Uint64             // last restorable position, as announced by this node or another
-	safeAt   atomic.Pointer[time.Time] // this node's last announced recovery point, by its own clock; initially the startup time
+	safeAt   atomic.Pointer[time.Time] // this node's last announced recovery point, by its own clock; initially datadir.Archive.SafeAt
 	stopped  atomic.Bool               // the node has left the cluster
 	hangs    bool                      // an upload timed out during shutdown; used only by the shutdown methods
 
@@ -183,7 +183,6 @@ func New(o Options) (*Archiver, error) {
 		},
 	}
 
-	a.safeAt.Store(new(time.Now()))
 	a.publish()
 	if archive.IsBucket(o.Place) {
 		a.archive.Run = rand.Text()
@@ -197,20 +196,26 @@ func New(o Options) (*Archiver, error) {
 		}
 	}
 	err = noteArchive(o.Dir, o.Place)
-	a.ahead.Store(o.Dir.Archive().AheadOf != "")
+	note := o.Dir.Archive()
+	a.ahead.Store(note.AheadOf != "")
+	a.safeAt.Store(&note.SafeAt)
 	return a, err
 }
 
 // noteArchive records the archive location in the data directory, for 'cairn recover'.
 func noteArchive(dir *datadir.Dir, place string) (err error) {
-	note := datadir.Archive{Place: place, Running: true, Claim: dir.Archive().Claim}
+	note := datadir.Archive{Place: place, Running: true, Claim: dir.Archive().Claim, SafeAt: time.Now().UTC()}
 	if archive.IsBucket(place) {
 		note.Settings = archive.Settings()
 	} else if note.Place, err = abspath.Of(place); err != nil {
 		return fmt.Errorf("the archive %s: %w", place, err)
 	}
-	if last := dir.Archive(); last.Place == note.Place && last.AheadOf == dir.LogID() {
+	last := dir.Archive()
+	if last.Place == note.Place && last.AheadOf == dir.LogID() {
 		note.AheadOf, note.AheadTo = last.AheadOf, last.AheadTo
+	}
+	if last.Place == note.Place && !last.SafeAt.IsZero() && last.SafeAt.Before(note.SafeAt) { // the clock may have been set back
+		note.SafeAt = last.SafeAt
 	}
 	return dir.SetArchive(note)
 }

@@ -93,6 +93,7 @@ func (a *Archiver) renewClaim(ctx context.Context) {
 	host, _ := os.Hostname()
 	note := a.dir.Archive()
 	note.Claim = max(note.Claim+1, time.Now().UnixMilli())
+	note.SafeAt = a.safeAt.Load().UTC()
 	err := a.dir.SetArchive(note)
 	if err == nil {
 		err = a.archive.StoreClaim(ctx, archive.Claim{Serial: note.Claim, Host: host, Path: a.dir.Path(), Instance: a.dir.Instance()})

@@ -97,8 +97,8 @@ func (a *Archiver) checkShared(ctx context.Context, keeper *membership.Member) {
 	}
 }
 
-// Age returns the seconds since this node's last announced recovery point, or since startup if there is none. It
-// returns 0 if the node has no archive.
+// Age returns the seconds since this node's last announced recovery point, or since it first started with this archive if
+// there is none. A restart never lowers the result. It is 0 if the node has no archive.
 func (a *Archiver) Age() float64 {
 	if a == nil {
 		return 0

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"cairn/client/api"
 	"cairn/feature/archive"
@@ -89,6 +90,33 @@ func TestArchive_OutageKeepsRecoveryPoint(t *testing.T) {
 	_, applied := leader.Machine().Applied()
 	if s.Archive.Restorable.Before(before.Restorable) || s.Archive.Position < before.Position || s.Archive.Position >= applied {
 		t.Errorf("during the outage, the status has %+v, want the last confirmed point, which is no earlier than %+v", s.Archive, before)
+	}
+}
+
+// Otherwise a node that restarts every few minutes would suppress the alert about an archive that is behind.
+func TestArchive_AgeSurvivesRestart(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	var down atomic.Bool
+	w := nodetest.Start(t, "n1", func(o *node.Options) {
+		nodetest.Archiving(dir)(o)
+		o.ArchiveStore = unreachable{archive.NewFolder(nil, dir), &down}
+	})
+	w.Append(10)
+	w.AwaitArchive()
+	archived := time.Now()
+	eventually.True(t, "the node to store a newer recovery point", func() bool { return w.Parts().Dir.Archive().SafeAt.After(archived) })
+
+	down.Store(true)
+	defer down.Store(false)
+	w.Append(10)
+	appended := time.Now()
+	w.Stop()
+	w.Start()
+	least := time.Since(appended).Seconds()
+	age := w.Parts().Archiver.Age()
+	if most := time.Since(archived).Seconds(); age < least || age > most {
+		t.Errorf("after a restart, the archive's age is %.3f s, want between %.3f and %.3f s", age, least, most)
 	}
 }
 
