@@ -84,6 +84,10 @@ func TestRecover_FromTheArchive(t *testing.T) {
 	for _, p := range c.nodes {
 		p.kill()
 	}
+	out, ok := survivor.cairn("restore", place, "--data", filepath.Join(t.TempDir(), "copy"))
+	if want := "restore its original instead, with '--log " + filepath.Base(filepath.Dir(filepath.Dir(last))); !ok || !strings.Contains(out, want) {
+		t.Errorf("a restore of the log that was never adopted: success is %v, want true and the warning %q:\n%s", ok, want, out)
+	}
 	without := filepath.Join(t.TempDir(), "without")
 	must(t, copyData(without, old))
 	if out, ok := survivor.cairn("recover", "--data", without, "--yes", "--archive", "none", "-o", "text"); !ok || !strings.Contains(out, "adopt-archive ARCHIVE/") {

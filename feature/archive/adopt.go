@@ -84,8 +84,16 @@ func (e *RunningError) Error() string {
 		"If that is the old cluster, stop it and run this command again", strings.Join(e.Places, " and "))
 }
 
+// OlderLogError means that an adoption was recorded, but that a later log has replaced the adopted one.
+type OlderLogError struct{ Later string }
+
+func (e *OlderLogError) Error() string {
+	return fmt.Sprintf("a later log has replaced this one. If your cluster runs that log, run 'cairn cluster adopt-archive %s'", e.Later)
+}
+
 // AdoptPlace is Adopt for the path or URL of a log's directory. If an earlier log has run beside that one, it waits until the
-// earlier log has missed two heartbeats, and returns a *RunningError if it has sent one.
+// earlier log has missed two heartbeats, and returns a *RunningError if it has sent one. It returns an *OlderLogError if
+// place is not the latest log.
 func AdoptPlace(ctx context.Context, place string) ([]string, error) {
 	s, err := awaitFirstUpload(ctx, strings.TrimRight(place, "/"))
 	if err != nil {
@@ -112,10 +120,18 @@ func AdoptPlace(ctx context.Context, place string) ([]string, error) {
 		}
 	}
 	written, err := Adopt(ctx, s.store, s.Named.archived.dir, stopped...)
-	if err == nil && len(running) > 0 {
-		err = &RunningError{running}
+	if err != nil {
+		return written, err
 	}
-	return written, err
+	if len(running) > 0 {
+		return written, &RunningError{running}
+	}
+	for _, later := range s.live(s.distinct(), time.Time{}) {
+		if s.replaces(later, s.Named) {
+			return written, &OlderLogError{later.Place}
+		}
+	}
+	return written, nil
 }
 
 // staysSilent waits until l has missed two heartbeats, and reports whether it has stored nothing since the survey.

@@ -108,6 +108,32 @@ func TestAdopt_SettlesWhichLogIsCurrent(t *testing.T) {
 	}
 }
 
+// A restore cannot tell a test copy from a replacement if the original is lost before its next heartbeat.
+func TestAdopt_ConfirmsRestoredLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSuccession(t)
+		unconfirmed := func() *archive.Summary {
+			survey, err := archive.SurveyPlace(t.Context(), s.dir)
+			must(t, err)
+			restored, err := survey.Choose(t.Context(), archive.Wish{Name: restoredID})
+			must(t, err)
+			return survey.Unconfirmed(restored)
+		}
+		if original := unconfirmed(); original == nil || original.Place != s.old.Place() {
+			t.Errorf("before the adoption, the possible original is %+v, want %s", original, s.old.Place())
+		}
+		must(t, s.adopt())
+		if original := unconfirmed(); original != nil {
+			t.Errorf("after the adoption, the possible original is %s, want none", original.Place)
+		}
+
+		_, err := archive.AdoptPlace(t.Context(), s.old.Place())
+		if older, ok := errors.AsType[*archive.OlderLogError](err); !ok || older.Later != s.own.Place() {
+			t.Errorf("adopting the old log returned %v, want a warning that names %s", err, s.own.Place())
+		}
+	})
+}
+
 func TestAdopt_SparesRunningLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSuccession(t)

@@ -178,6 +178,20 @@ func (s *Survey) Choose(ctx context.Context, w Wish) (*Summary, error) {
 	return s.only(s.live(logs, time.Time{}), "it has several logs, and none of them has clearly replaced the others")
 }
 
+// Unconfirmed returns the log from which l was restored, if that is in the survey and no operator has adopted l. Only an
+// adoption tells a replacement from a test copy whose original was lost soon afterwards.
+func (s *Survey) Unconfirmed(l *Summary) *Summary {
+	if l.adoption != nil || l.ByHand || len(l.Ancestors) == 0 {
+		return nil
+	}
+	parent := l.Ancestors[len(l.Ancestors)-1].Log
+	i := slices.IndexFunc(s.Logs, func(other *Summary) bool { return other.Log == parent && !other.ByHand })
+	if i < 0 {
+		return nil
+	}
+	return s.Logs[i]
+}
+
 // only returns the single element of logs, or a *SeveralError if there is not exactly one.
 func (s *Survey) only(logs []*Summary, reason string) (*Summary, error) {
 	if len(logs) != 1 {

@@ -83,6 +83,19 @@ func (o *RestoreOptions) choose(ctx context.Context, s *archive.Survey, name str
 	return err
 }
 
+// Unconfirmed returns the log that Find has selected and its original, if the former may be a test copy. It returns two empty
+// strings otherwise, and if the caller has named the log's directory.
+func (o *RestoreOptions) Unconfirmed() (selected, original string) {
+	if o.survey == nil || o.survey.Named != nil {
+		return "", ""
+	}
+	source := o.survey.Unconfirmed(o.chosen)
+	if source == nil {
+		return "", ""
+	}
+	return o.chosen.Name, source.Name
+}
+
 // describeAtOnce is the number of segment footers that describe reads concurrently.
 const describeAtOnce = 16
 

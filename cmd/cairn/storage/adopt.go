@@ -33,8 +33,8 @@ that it has stopped. On a node, run it with sudo to use the service's credential
 				return err
 			}
 			written, err := adopt(cmd.Context(), a, args[0])
-			if running, ok := errors.AsType[*archive.RunningError](err); ok {
-				fmt.Fprintf(a.Stderr, "cairn: warning: %s\n", words.Printable(running.Error()))
+			if errors.As(err, new(*archive.RunningError)) || errors.As(err, new(*archive.OlderLogError)) { // the adoption was recorded
+				fmt.Fprintf(a.Stderr, "cairn: warning: %s\n", words.Printable(err.Error()))
 				err = nil
 			}
 			if own := cli.ChownFunc(args[0]); own != nil && !archive.IsBucket(args[0]) { // the nodes must be able to read root's files

@@ -182,6 +182,10 @@ func restore(ctx context.Context, a *cli.App, o backup.RestoreOptions, log strin
 	if err := o.Find(ctx, place, log); err != nil {
 		return printLogs(a, err)
 	}
+	if selected, original := o.Unconfirmed(); original != "" && log == "" && o.PositionLog == "" {
+		fmt.Fprintf(a.Stderr, "cairn: warning: this restores log %s, which continues another log and was never adopted. If that was a test copy, "+
+			"restore its original instead, with '--log %s'\n", words.Printable(selected), words.Printable(original))
+	}
 	r, err := backup.Restore(ctx, o)
 	bar.Clear()
 	if _, ok := errors.AsType[*backup.InterruptedError](err); ok {
