@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"cairn/client/api"
 	"cairn/event"
@@ -107,9 +109,8 @@ func TestCallKey_RepeatNamesItsOriginal(t *testing.T) {
 	inLateWorld(t, "projection", func(w *lateWorld) {
 		generation := fmt.Sprint(w.Store.Last() + 1)
 		w.send(lateProjection, callKey).Check(w.t, http.StatusAccepted, `"generation":`+generation)
-		w.run(lateGuarded)
 		repeat := w.send(lateProjection, `Idempotency-Key: "k"`)
-		repeat.Check(w.t, http.StatusAccepted, `"generation":`+generation)
+		repeat.Check(w.t, http.StatusAccepted, `"generation":`+generation, `"state":"live"`)
 		repeat.CheckHeader(w.t, request.HeaderRepeated, generation)
 	})
 	inLateWorld(t, "unchanged projection", func(w *lateWorld) {
@@ -124,6 +125,42 @@ func TestCallKey_RepeatNamesItsOriginal(t *testing.T) {
 			w.send(`POST /v1/groups/mailer/parked/drop {}`, callKey).Check(w.t, http.StatusOK, `"events":1`)
 		}
 	})
+	inLateWorld(t, "parked events, if an overlapping attempt finds none", func(w *lateWorld) {
+		const drop = `POST /v1/groups/mailer/parked/drop {}`
+		w.run(lateGroup, latePlaced, lateLease, latePark)
+		dropped := w.Store.Last() + 2 // the call's beginning, and the decision
+		var hasStalled atomic.Bool
+		release := make(chan struct{})
+		w.Store.Set(func() {
+			w.Store.Defining = func() {
+				if w.Store.Last() >= dropped && !hasStalled.Swap(true) {
+					<-release
+				}
+			}
+		})
+		first := make(chan apitest.Answer, 1)
+		go func() { first <- w.send(drop, callKey) }()
+		synctest.Wait()
+		w.send(drop, callKey).Check(w.t, http.StatusOK, `"events":0`)
+		close(release)
+		(<-first).Check(w.t, http.StatusOK, `"events":1`)
+	})
+	for _, newer := range []string{lateRows, `DELETE /v1/projections/orders`} {
+		inLateWorld(t, "a definition before "+strings.Fields(newer)[0], func(w *lateWorld) {
+			w.send(lateProjection, callKey).Check(w.t, http.StatusAccepted)
+			w.run(newer)
+			w.send(lateProjection, callKey).CheckProblem(w.t, http.StatusConflict, api.CodeAlreadySettled)
+		})
+	}
+	for _, newer := range []string{lateProjection, `DELETE /v1/projections/orders`} {
+		inLateWorld(t, "an erasure by row before "+strings.Fields(newer)[0], func(w *lateWorld) {
+			const erase = `POST /v1/erasures {"projection":"orders","row":"1","reason":"r"}`
+			w.run(latePlaced, lateRows)
+			w.send(erase, callKey).Check(w.t, http.StatusAccepted)
+			w.run(newer)
+			w.send(erase, callKey).Check(w.t, http.StatusConflict, api.CodeAlreadySettled, "number of events is 1")
+		})
+	}
 	inLateWorld(t, "workflow command", func(w *lateWorld) {
 		w.run(lateWorkflow, latePlaced, lateRun, lateSleep)
 		for range 2 {

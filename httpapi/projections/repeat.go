@@ -5,13 +5,14 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
+	"cairn/fsm/projection"
 	"cairn/fsm/projection/schema"
 	"cairn/httpapi/request"
 )
 
 // This file has the responses to repeated calls. See request.Route.Repeat.
 
-// repeatDefinition responds with the generation that the earlier attempt has defined or found, even if another has replaced it.
+// repeatDefinition responds with the generation that the earlier attempt has defined or found, unless that is gone.
 func (s *Service) repeatDefinition(x *request.Exchange, earlier request.Earlier) error {
 	name, err := x.PathName()
 	if err != nil {
@@ -21,6 +22,10 @@ func (s *Service) repeatDefinition(x *request.Exchange, earlier request.Earlier)
 	state := s.AwaitLive(x.Request.Context(), name, generation)
 	if ended := abandonmentOf(s.Reads.Catalog(), name, generation); ended != nil {
 		return &schema.Error{Path: "definition", Message: ended.Reason}
+	}
+	continues := func(g *projection.Generation) bool { return g != nil && g.Defined <= generation && generation <= g.ID }
+	if live, next := s.Reads.Catalog().Find(name); !continues(live) && !continues(next) {
+		return request.Problemf(api.CodeNotFound, "generation %d of projection %q was replaced or deleted", generation, name)
 	}
 	status := http.StatusOK
 	if earlier.Changed() {

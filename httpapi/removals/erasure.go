@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"strconv"
@@ -13,6 +14,7 @@ import (
 	"cairn/event"
 	"cairn/event/appendjson"
 	"cairn/feature/removal"
+	"cairn/feature/rows"
 	"cairn/fsm/access"
 	"cairn/httpapi/request"
 )
@@ -99,7 +101,7 @@ func (s *Service) erase(x *request.Exchange) error {
 func (s *Service) performErasure(ctx context.Context, x *request.Exchange, req api.ErasureRequest, id string) error {
 	erasure, erasedAny, err := s.remover.Erase(ctx, req, id, s.workflowEnder(x, id))
 	if err != nil {
-		return s.ChangeError(erasureError(err))
+		return s.eraseError(ctx, id, err)
 	}
 
 	status := http.StatusOK
@@ -108,6 +110,26 @@ func (s *Service) performErasure(ctx context.Context, x *request.Exchange, req a
 	}
 	x.Header()["Location"] = []string{x.Prefixed("/v1/erasures/" + erasure.ID)}
 	return x.AnswerApplied(status, erasure)
+}
+
+// eraseError returns the problem for a failed attempt of the erasure with this ID. If the row can no longer be selected after
+// an earlier attempt has erased events, the plain error would claim that nothing was erased.
+func (s *Service) eraseError(ctx context.Context, id string, err error) error {
+	problem := s.ChangeError(erasureError(err))
+	isRowGone := s.ProblemOf(problem).Code == api.CodeNotFound || errors.Is(err, rows.ErrByStream)
+	if !isRowGone {
+		return problem
+	}
+	recordedAt, err := s.CallPosition(ctx)
+	if err != nil {
+		return err
+	}
+	begun, err := s.remover.ErasureStatus(ctx, id, true /* localOnly */)
+	if recordedAt == 0 || err != nil {
+		return problem
+	}
+	return request.Problemf(api.CodeAlreadySettled, "an earlier request with this Idempotency-Key has begun erasure %s, whose number of events is %d. "+
+		"Its projection was deleted or redefined since, so this request changed nothing; GET /v1/erasures/%s shows the progress", id, begun.Events, id)
 }
 
 // erasureError converts a validation error to an invalid-request problem and returns other errors unchanged.

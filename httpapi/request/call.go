@@ -194,6 +194,9 @@ func (x *Exchange) serveCall(route *Route) error {
 		}
 		return rejection
 	}
+	if a.hasSteps && a.respond != nil { // an overlapping attempt has found the work done, so its record describes none
+		return a.respond()
+	}
 	err = route.Repeat(x, earlier)
 	if HasCode(err, api.CodeNotFound) {
 		return superseded(earlier)
