@@ -28,7 +28,7 @@
 // # Files
 //
 //	apply.go                      applying a Raft entry, command by command
-//	conditions.go, retry.go       append conditions and deduplication of retries
+//	conditions.go, retry*.go      append conditions and deduplication of retries
 //	schemacheck.go                schema validation of event data
 //	systemevents.go, decide*.go   system events: tokens, definitions, consumer groups, timers, removals
 //	view*.go, id*.go              point-in-time reads and lookup by event ID

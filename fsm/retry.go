@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"bytes"
 	"errors"
 	"slices"
 
@@ -14,6 +13,8 @@ import (
 // A client that gets no response sends its append again, and the events must not be stored twice. A retry is recognized by
 // its client-supplied event IDs. If the ID of the third event is stored at position 42, the original append must start at
 // position 40. The events from there on are then compared with those that were sent.
+//
+// This file has today's rule. retrylegacy.go has the exceptions with which entries of earlier cluster versions are replayed.
 
 // repetition is the result of deduplicating an append that uses an event ID already in the log.
 type repetition struct {
@@ -52,7 +53,7 @@ func (s ids) repetition(a *event.Append, version uint32) (*repetition, error) {
 	}
 	if !isRetry {
 		o, err := s.reused(a, version)
-		return &repetition{outcome: o, certain: version < event.ClusterVersionKeys}, err
+		return &repetition{outcome: o, certain: legacyReuseBeforeConditions(version)}, err
 	}
 
 	o := s.duplicateOutcome(first, earlier, version)
@@ -87,7 +88,7 @@ func (s ids) duplicateOutcome(first uint64, earlier []event.Event, version uint3
 	var touched streams
 	for i := range earlier {
 		touched.note(&earlier[i])
-		o.Erased = o.Erased || earlier[i].Erased && version >= event.ClusterVersionKeys
+		o.Erased = o.Erased || earlier[i].Erased && !legacyIgnoresErasure(version)
 		o.Deleted = o.Deleted || s.deletions.Deleted(earlier[i].Position)
 	}
 	o.Versions = touched.versions
@@ -111,27 +112,23 @@ func (d *decider) repetition(a *event.Append, attached []byte) (*repetition, err
 
 // replacesRemoved reports whether a must be rejected although it matches all that remains of the deleted or erased events in
 // original, because its sender expects new events.
-//
-// A redelivered message is decided again on a state that lacks the removed events, so neither a later read nor another key
-// shows that an append is new. Cluster version 10 assumed that they do.
 func replacesRemoved(a *event.Append, original *event.Outcome, sameKey bool, version uint32) bool {
-	if version < event.ClusterVersionTimeouts {
-		return false
+	if rejected, applies := legacyReplacesRemoved(a, original, sameKey, version); applies {
+		return rejected
 	}
 	// A timer has no client that could read the outcome's flags, so only a rejection shows that it has stored nothing.
-	if version >= event.ClusterVersionRemovedRetries && !firesTimer(a) {
-		return original.Deleted && !sameKey && createsStream(a)
+	if firesTimer(a) {
+		return original.Deleted || original.Erased && readsAfter(a, original)
 	}
+	// A redelivered message is decided again on a state that lacks the removed events, so neither a later read nor another key
+	// alone shows that an append is new.
+	return original.Deleted && !sameKey && createsStream(a)
+}
 
-	// A retry repeats the conditions of the first attempt, which were read before that attempt's events existed.
-	readLater := slices.ContainsFunc(a.Conditions, func(c event.Condition) bool { return c.After >= original.First })
-	switch {
-	case readLater:
-		return original.Deleted || original.Erased
-	case firesTimer(a):
-		return original.Deleted
-	}
-	return original.Deleted && !sameKey && len(a.Conditions) > 0
+// readsAfter reports whether a has a condition that was read after original was stored. A retry has none, because it repeats
+// the conditions of the first attempt.
+func readsAfter(a *event.Append, original *event.Outcome) bool {
+	return slices.ContainsFunc(a.Conditions, func(c event.Condition) bool { return c.After >= original.First })
 }
 
 // createsStream reports whether a requires that one of the streams to which it appends does not exist. Of two such
@@ -170,7 +167,7 @@ func (s ids) findChosen(e *event.Event, place int, version uint32) (uint64, erro
 		return position, err
 	}
 	other := idempotency.Other(e.ID, place)
-	if other != "" && version >= event.ClusterVersionQuotedKeys {
+	if other != "" && !legacyKeepsQuotes(version) {
 		return s.find(other, e.Stream)
 	}
 	return 0, nil
@@ -218,22 +215,15 @@ func (d *decider) stored(position uint64) (event.Event, error) {
 func (s ids) repeats(stored, sent *event.Event, version uint32) bool {
 	clientKnowsID := stored.IDChosen || sent.IDChosen && s.positionIn(stored.ID) == stored.Position
 	sameID := stored.ID == sent.ID ||
-		version >= event.ClusterVersionQuotedKeys && idempotency.Other(sent.ID, int(stored.AppendPlace)) == stored.ID
-	switch {
-	case clientKnowsID != sent.IDChosen || sent.IDChosen && !sameID:
+		!legacyKeepsQuotes(version) && idempotency.Other(sent.ID, int(stored.AppendPlace)) == stored.ID
+	if clientKnowsID != sent.IDChosen || sent.IDChosen && !sameID {
 		return false
-	case stored.Erased && version < event.ClusterVersionKeys: // older cluster versions compare only the ID
+	}
+	if stored.Erased && legacyIgnoresErasure(version) {
 		return true
 	}
 	sameContent := s.sameContent(withoutRecord(stored, version), withoutRecord(sent, version))
-	return sameContent && (version >= event.ClusterVersionRepeats || sameBytes(stored, sent))
-}
-
-// sameBytes compares tags, content type and payload byte for byte, as deduplication does before
-// ClusterVersionRepeats.
-func sameBytes(a, b *event.Event) bool {
-	return slices.Equal(a.Tags, b.Tags) && a.ContentType == b.ContentType &&
-		bytes.Equal(a.Data, b.Data) && bytes.Equal(a.Meta, b.Meta)
+	return sameContent && !legacyBytesDiffer(stored, sent, version)
 }
 
 // Reused returns the ids that clients chose for the events of an append, with the positions of the
