@@ -107,7 +107,7 @@ func (s realSnapshots) CommandIndex(id string) (uint64, error) {
 func (n *contractNode) must(action string, err error) {
 	n.t.Helper()
 	if err != nil {
-		n.t.Fatalf("%s: %v", action, err)
+		n.t.Fatalf("%s: got the error %v, want none", action, err)
 	}
 }
 

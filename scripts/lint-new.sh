@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Runs ruff on the Python files, and shellcheck on the scripts, that are not in scripts/unlinted.txt.
+# Runs ruff on the Python files, and shellcheck on the scripts, that are not in scripts/unlinted.txt. It also checks the
+# failure messages of new Go tests.
 # ruff is taken from the PATH, or else installed into bin/ from conda-forge.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -25,4 +26,5 @@ elif [ ${#python[@]} != 0 ]; then
   ruff check --quiet --no-cache --config scripts/ruff.toml "${python[@]}" || failed=1
 fi
 shellcheck --external-sources "${shell[@]}" || failed=1
+scripts/test-messages.sh || failed=1
 exit $failed
