@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 )
@@ -13,7 +14,7 @@ var errEnded = errors.New("this node had a fatal error and is shutting down")
 type fatal struct {
 	onFatal func(error) // Config.OnFatal, which is responsible for logging the error
 	once    sync.Once
-	ended   atomic.Bool
+	ended   atomic.Pointer[error] // errEnded with its cause; nil before Fail
 }
 
 func newFatal(onFatal func(error)) *fatal { return &fatal{onFatal: onFatal} }
@@ -21,7 +22,9 @@ func newFatal(onFatal func(error)) *fatal { return &fatal{onFatal: onFatal} }
 // Fail reports an error after which this node must not continue, and returns err. Only the first error is passed to
 // onFatal.
 func (f *fatal) Fail(err error) error {
-	f.ended.Store(true) // block writes even if expel has already called onFatal
+	// Block writes even if expel has already called onFatal. Raft panics if it cannot store its term, possibly before onFatal has
+	// logged anything, so the error that it gets names the cause.
+	f.ended.CompareAndSwap(nil, new(fmt.Errorf("%w: %v", errEnded, err)))
 	f.expel(err)
 	return err
 }
@@ -34,8 +37,8 @@ func (f *fatal) expel(err error) {
 
 // Check returns errEnded after Fail.
 func (f *fatal) Check() error {
-	if f.ended.Load() {
-		return errEnded
+	if err := f.ended.Load(); err != nil {
+		return *err
 	}
 	return nil
 }

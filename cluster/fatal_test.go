@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"strings"
 	"sync"
 	"testing"
 
@@ -20,8 +21,8 @@ func TestFatal(t *testing.T) {
 	if err := f.Fail(broken); err != broken {
 		t.Errorf("fail returned %v", err)
 	}
-	if err := f.Check(); !errors.Is(err, errEnded) {
-		t.Errorf("stores after a failure: %v", err)
+	if err := f.Check(); !errors.Is(err, errEnded) || !strings.Contains(err.Error(), broken.Error()) {
+		t.Errorf("after a failure, a write gets %v, want errEnded with the cause", err)
 	}
 	if len(told) != 1 || told[0] != membership.ErrRemoved {
 		t.Errorf("told of %v", told)

@@ -132,7 +132,7 @@ func (p *modelProcess) exit(err error) {
 	if n := p.node.Load(); n != nil {
 		// Unlike those of a real process, its goroutines continue for a moment. Raft would panic if it could not store a term.
 		n.raft.Shutdown()
-		n.fatal.ended.Store(false)
+		n.fatal.ended.Store(nil)
 	}
 }
 

@@ -26,7 +26,6 @@ func logSize(l *raft.Log) int64 { return int64(len(l.Data) + logOverhead) }
 type Log struct {
 	under  raft.LogStore
 	fatal  failer
-	stall  time.Duration
 	stored func(entries int, bytes int64, took time.Duration)
 	// accepted is called after entries were written or queued for writing.
 	accepted func()
@@ -41,8 +40,8 @@ type Log struct {
 	writeError atomic.Pointer[error] // nil unless the latest call of StoreLogs failed
 	cut        atomic.Bool           // the log's tail was truncated, and nothing has been written since
 
-	mu    sync.Mutex  // serializes writes
-	timer *time.Timer // guarded by mu; watchdog that fails the node if a write stalls
+	mu     sync.Mutex  // serializes writes
+	stalls *stallWatch // guarded by mu; fails the node if a write stalls
 
 	end           atomic.Pointer[end] // checksum chain state of the last entry; nil if unknown
 	pendingWrites pendingWrites
@@ -58,7 +57,6 @@ func NewLog(under raft.LogStore, f failer, stall time.Duration, stored func(int,
 	s := &Log{
 		under:     under,
 		fatal:     f,
-		stall:     stall,
 		stored:    stored,
 		accepted:  func() {},
 		chained:   func() bool { return false },
@@ -66,10 +64,9 @@ func NewLog(under raft.LogStore, f failer, stall time.Duration, stored func(int,
 	}
 	s.Sizes.Full = make(chan struct{}, 1)
 	s.pendingWrites.init()
-	s.timer = time.AfterFunc(time.Hour, func() {
+	s.stalls = newStallWatch(stall, func() {
 		_ = f.Fail(fmt.Errorf("writing Raft's log has taken more than %s: the disk stalls", stall))
 	})
-	s.timer.Stop()
 	return s
 }
 
@@ -156,7 +153,7 @@ func (s *Log) write(logs []*raft.Log, refusable bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	start := time.Now()
-	s.timer.Reset(s.stall)
+	s.stalls.begin()
 	s.diskSpace.refuse.Store(refusable)
 	err := s.under.StoreLogs(logs)
 	s.diskSpace.refuse.Store(false)
@@ -164,7 +161,7 @@ func (s *Log) write(logs []*raft.Log, refusable bool) error {
 	if err == nil {
 		err = s.mark.raise(func(p *Progress) { p.Last = EntryID{last.Term, last.Index} })
 	}
-	s.timer.Stop()
+	s.stalls.end()
 
 	if refusable && errors.Is(err, ErrNoSpace) {
 		s.end.Store(nil) // link has already advanced the checksum chain past the unwritten entries
