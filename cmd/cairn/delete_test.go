@@ -1,6 +1,8 @@
 package main
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -80,6 +82,21 @@ func TestDelete_PrefixOfTimers(t *testing.T) {
 	}
 	if out := f.ok(t, "", "timer", "show", "k/0", "-o", "json"); strings.Contains(out, "Ann") {
 		t.Errorf("got %s, want the timer without its events", out)
+	}
+}
+
+// A repeated deletion counts only its own streams, which must not look as if nothing was deleted.
+func TestDelete_PrefixAfterLostResponse(t *testing.T) {
+	t.Parallel()
+	f := newTestNode(t)
+	f.Add(event.Event{Stream: "session-7", Type: "Said"})
+	f.Replace("DELETE /v1/streams", func(w http.ResponseWriter, r *http.Request) {
+		f.API.ServeHTTP(httptest.NewRecorder(), r.Clone(r.Context()))
+		f.API.ServeHTTP(w, r)
+	})
+	code, _, errs := f.run(t, "", "delete", "--prefix", "session-", "--yes")
+	if want := "had already deleted the others"; code != 0 || !strings.Contains(errs, want) {
+		t.Errorf("got exit code %d and %q, want 0 and %q", code, errs, want)
 	}
 }
 

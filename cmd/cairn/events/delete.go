@@ -154,7 +154,8 @@ func deletePrefix(ctx context.Context, a *cli.App, f *deleteFlags) error {
 	if !agreed {
 		return err
 	}
-	if done.Streams > 0 || done.Timers > 0 { // an empty plan was not confirmed
+	planned := done.Streams
+	if planned > 0 || done.Timers > 0 { // an empty plan was not confirmed
 		err = toRemove(ctx, a, func(ctx context.Context, c *client.Client) (err error) {
 			done, err = c.DeleteStreams(ctx, f.prefix, client.DeleteStreamsOptions{By: f.by})
 			return err
@@ -162,6 +163,10 @@ func deletePrefix(ctx context.Context, a *cli.App, f *deleteFlags) error {
 	}
 	if err != nil {
 		return err
+	}
+	if done.Streams < planned {
+		defer fmt.Fprintf(a.Stderr, "cairn: the plan had %s. An attempt whose response was lost, or another caller, had already deleted the others\n",
+			words.Counted(planned, "stream"))
 	}
 	return a.PrintDone(done, "deleted %s with %s\n", words.Counted(done.Streams, "stream"), words.Counted(done.Events, "event"))
 }
