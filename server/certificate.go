@@ -62,12 +62,11 @@ func (c *certificate) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	if !hasChanged && !isRetryDue {
 		return c.valid, nil
 	}
-	switch err := c.readLocked(); {
-	case err == nil:
-		c.logger.Info("certificate renewed", "until", c.valid.Leaf.NotAfter)
-	case hasChanged:
+	if err := c.readLocked(); err != nil { // the cause may differ from the last one, and the logger limits repeats
 		c.logger.Warn("the new certificate can't be used; the previous one stays in use", "error", err)
+		return c.valid, nil
 	}
+	c.logger.Info("certificate renewed", "until", c.valid.Leaf.NotAfter)
 	return c.valid, nil
 }
 

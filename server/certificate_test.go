@@ -128,8 +128,8 @@ func TestCertificate_RetriesFailedLoad(t *testing.T) {
 			t.Fatal(err)
 		}
 		expectLater(2)
-		if got := strings.Count(said.String(), "can't be used"); got != 1 {
-			t.Errorf("the node has logged %d warnings, want one for the one change", got)
+		if got := strings.Count(said.String(), "can't be used"); got != 2 {
+			t.Errorf("the node has logged %d warnings, want one for each of the two failed loads", got)
 		}
 	})
 }
