@@ -84,11 +84,12 @@ func (e *RunningError) Error() string {
 		"If that is the old cluster, stop it and run this command again", strings.Join(e.Places, " and "))
 }
 
-// OlderLogError means that an adoption was recorded, but that a later log has replaced the adopted one.
+// OlderLogError means that an adoption was recorded, but does not apply to a log that began after the adopted one.
 type OlderLogError struct{ Later string }
 
 func (e *OlderLogError) Error() string {
-	return fmt.Sprintf("a later log has replaced this one. If your cluster runs that log, run 'cairn cluster adopt-archive %s'", e.Later)
+	return fmt.Sprintf("an adoption does not replace a log that was restored later. If your cluster runs that log, run 'cairn cluster adopt-archive %s'. "+
+		"If you have abandoned it, delete that directory, because restores may select it or need --log, and erasures of its events cannot complete", e.Later)
 }
 
 // AdoptPlace is Adopt for the path or URL of a log's directory. If an earlier log has run beside that one, it waits until the
@@ -127,7 +128,7 @@ func AdoptPlace(ctx context.Context, place string) ([]string, error) {
 		return written, &RunningError{running}
 	}
 	for _, later := range s.live(s.distinct(), time.Time{}) {
-		if s.replaces(later, s.Named) {
+		if related(later, s.Named) && s.Named.before(later) {
 			return written, &OlderLogError{later.Place}
 		}
 	}

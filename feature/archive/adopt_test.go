@@ -127,6 +127,7 @@ func TestAdopt_ConfirmsRestoredLog(t *testing.T) {
 			t.Errorf("after the adoption, the possible original is %s, want none", original.Place)
 		}
 
+		s.beatOld() // the operator has returned to the old cluster
 		_, err := archive.AdoptPlace(t.Context(), s.old.Place())
 		if older, ok := errors.AsType[*archive.OlderLogError](err); !ok || older.Later != s.own.Place() {
 			t.Errorf("adopting the old log returned %v, want a warning that names %s", err, s.own.Place())

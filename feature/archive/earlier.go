@@ -98,14 +98,15 @@ func (a *Archiver) EraseEarlier(ctx context.Context, r Removal, restoredAt time.
 	return found, ctx.Err()
 }
 
-// eraseOther removes payloads from another archive, unless its BACKUP file records that as done, and returns that
-// archive's last position. shared is the last position that both logs have in common. If hold is not nil, eraseOther
+// eraseOther removes payloads from another archive, unless its BACKUP file records that as done and the log has not run
+// since, and returns that archive's last position. shared is the last position that both logs have in common. If hold is not nil, eraseOther
 // modifies no events, and returns hold if payloads remain.
 func (a *Archiver) eraseOther(ctx context.Context, log *Summary, shared uint64, r Removal, hold error, restoredAt time.Time) (last uint64, err error) {
 	other := log.archived
 	ownLog := a.Log.LogID()
 	listed, err := list(ctx, a.Store, other.dir)
-	if err != nil || other.Erased[ownLog] >= r.Through && !r.Again {
+	mayHaveUploaded := r.Again || log.Alive.After(restoredAt) // a cluster uploads again what its archive lacks
+	if err != nil || other.Erased[ownLog] >= r.Through && !mayHaveUploaded {
 		return listed.last, err
 	}
 	begun := time.Now() // the sweep may miss uploads that take effect after this
@@ -120,7 +121,7 @@ func (a *Archiver) eraseOther(ctx context.Context, log *Summary, shared uint64, 
 	err = s.replace(ctx, func(f File, p part) error { return a.wipe(ctx, f, p, r.Events, hold) })
 	first, some := r.Events.Next(0)
 	removesShared := some && first <= shared
-	if err == nil && inUse && removesShared {
+	if err == nil && inUse && removesShared && !r.Recheck {
 		if errors.Is(hold, ErrNotAdopted) {
 			return listed.last, hold
 		}

@@ -30,6 +30,8 @@ type Removal struct {
 	Clean *State
 	// Again makes EraseEarlier check even the archives that record the removal as done, because of a late upload.
 	Again bool
+	// Recheck means that EraseEarlier has completed this removal before. It then spares the state of a log that is in use.
+	Recheck bool
 }
 
 // Remove replaces every archived file that may contain the payloads. They must already have been removed from the local

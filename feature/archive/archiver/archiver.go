@@ -107,6 +107,7 @@ type Archiver struct {
 	heartbeats        heartbeats
 	record            recordWait
 	cleanListDeadline time.Time // until when an erasure waits for the active uploader; zero if none has begun to wait
+	nextRecheck       time.Time // when to check whether relatedResult is outdated
 	lockedFor         uint64    // erasures up to this position are blocked by the store's Object Lock
 
 	backlog     archive.Backlog // progress in uploading inherited segments; rechecked after each upload

@@ -158,7 +158,7 @@ func (a *Archiver) eraseForDeparted(ctx context.Context, left []departure) (rema
 // eraseRelatedAgain repeats the erasures up to position through in the archives of related logs. It disregards those that this
 // cluster may not modify, which the regular pass reports.
 func (a *Archiver) eraseRelatedAgain(ctx context.Context, through uint64) error {
-	result := a.eraseRelated(ctx, through, true /* again */)
+	result := a.eraseRelated(ctx, archive.Removal{Through: through, Again: true})
 	result.archives = slices.DeleteFunc(result.archives, func(other archive.Earlier) bool {
 		return errors.Is(other.Err, archive.ErrInUse) || errors.Is(other.Err, archive.ErrNotAdopted)
 	})

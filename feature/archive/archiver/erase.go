@@ -18,6 +18,9 @@ import (
 // payloads from its local files, it calls RequestWipe. The Archiver's background loop then rewrites the archived files, and
 // also searches the archives of related logs: those from which this log was restored, and copies of it.
 
+// recheckRest is how many times as long as a pass over related logs a node waits before it checks whether the result still holds.
+const recheckRest = 10
+
 var errArchiveNotWiped = task.Waiting("the archive still has erased payloads")
 
 // wipeRequest asks the background loop to wipe the archive up to the position to which the node's local files are wiped. It
@@ -93,6 +96,7 @@ type relatedArchivesResult struct {
 	erasurePosition uint64            // position of the newest erasure that the pass covered
 	archives        []archive.Earlier // one result for each related log
 	err             error             // why the pass as a whole failed
+	neighbours      string            // result of archive.Archiver.Neighbours before the pass
 }
 
 // remainingErr returns the reason why erased payloads may remain, or nil if none do.
@@ -108,11 +112,12 @@ func (result *relatedArchivesResult) remainingErr() error {
 // no other cluster maintains. It also checks whether the archives of copies contain the payloads. It covers the erasures up
 // to permittedPosition, which are those that the leader has permitted to be wiped.
 func (a *Archiver) wipeRelatedArchives(ctx context.Context, permittedPosition uint64) {
-	// Run a pass only if there are new erasures, or if the last one left payloads and its backoff has elapsed.
+	// Run a pass only if there are new erasures, if the last one left payloads and its backoff has elapsed, or if its result is
+	// outdated.
 	previous := a.relatedResult.Load()
 	searched := previous != nil && previous.erasurePosition >= permittedPosition
 	retry := searched && previous.remainingErr() != nil && a.relatedRetries.due()
-	if searched && !retry {
+	if searched && !retry && !a.isOutdated(ctx, previous) {
 		return
 	}
 
@@ -121,15 +126,23 @@ func (a *Archiver) wipeRelatedArchives(ctx context.Context, permittedPosition ui
 		return
 	}
 
-	result := a.eraseRelated(ctx, permittedPosition, false /* again */)
+	begun := time.Now()
+	neighbours, err := a.archive.Neighbours(ctx) // before the pass, so that a change during it causes another
+	isRecheck := searched && previous.remainingErr() == nil
+	result := a.eraseRelated(ctx, archive.Removal{Through: permittedPosition, Recheck: isRecheck})
 	if ctx.Err() != nil {
 		return
 	}
+	if err == nil { // otherwise the next comparison finds a difference
+		result.neighbours = neighbours
+	}
+	a.nextRecheck = time.Now().Add(max(archiveHeads*a.every, recheckRest*time.Since(begun)))
+
 	remainingErr := result.remainingErr()
 	switch {
 	case remainingErr == nil:
 		a.relatedRetries = retries{}
-		if len(result.archives) > 0 {
+		if len(result.archives) > 0 && !isRecheck {
 			a.logger.Info("erased payloads are gone from the archives of earlier logs", "through", permittedPosition)
 		}
 	case errors.Is(remainingErr, archive.ErrInUse) && !errors.Is(remainingErr, archive.ErrNotAdopted): // another cluster uses that log, and may never erase there
@@ -145,16 +158,23 @@ func (a *Archiver) wipeRelatedArchives(ctx context.Context, permittedPosition ui
 	a.relatedResult.Store(&result)
 }
 
-// eraseRelated runs one pass over the archives of related logs. again is archive.Removal.Again.
-func (a *Archiver) eraseRelated(ctx context.Context, through uint64, again bool) relatedArchivesResult {
-	result := relatedArchivesResult{erasurePosition: through}
+// isOutdated reports whether another log has run or was deleted since a pass, or this one was adopted. An old cluster that is
+// started again uploads the payloads that the pass has removed from its archive.
+func (a *Archiver) isOutdated(ctx context.Context, pass *relatedArchivesResult) bool {
+	if len(pass.archives) == 0 || time.Now().Before(a.nextRecheck) {
+		return false
+	}
+	a.nextRecheck = time.Now().Add(archiveHeads * a.every)
+	neighbours, err := a.archive.Neighbours(ctx)
+	return err == nil && neighbours != pass.neighbours // uploads and probes report an outage of the archive
+}
+
+// eraseRelated runs one pass over the archives of related logs. It sets removal.Events.
+func (a *Archiver) eraseRelated(ctx context.Context, removal archive.Removal) relatedArchivesResult {
+	result := relatedArchivesResult{erasurePosition: removal.Through}
 	_, restoredAt, err := a.lastRestore()
 	if err == nil {
-		removal := archive.Removal{
-			Events:  (*positions.Set)(nil).With(a.machine.Erasures().PositionsThrough(through)),
-			Through: through,
-			Again:   again,
-		}
+		removal.Events = (*positions.Set)(nil).With(a.machine.Erasures().PositionsThrough(removal.Through))
 		a.runWhileUploading(ctx, func() { result.archives, err = a.archive.EraseEarlier(ctx, removal, restoredAt) })
 	}
 	result.err = err

@@ -50,6 +50,16 @@ func TestErase_ReachesEarlierArchives(t *testing.T) {
 	if is := e.Nodes[0].Archive.EarlierLogs()[0]; !is.Gone || is.Place != filepath.Join(dir, before) || is.Common != made.Position || is.Last != made.Position {
 		t.Errorf("got %+v", is)
 	}
+
+	// The old cluster's nodes still have the payloads, and upload them again if they are started.
+	old.Start()
+	eventually.True(t, "the erasure to become incomplete", func() bool {
+		return errors.Is(restored.Parts().Archiver.LeftInEarlierLogs(), archive.ErrInUse)
+	})
+	old.Stop()
+	adopt(t, restored)
+	restored.AwaitGone(e.ID, 1)
+	nodetest.ExpectNowhere(t, dir, "Secretia")
 }
 
 // Deleted payloads are removed from the archive's compressed segments, uncompressed segments and recent files. Restores to points
