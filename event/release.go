@@ -37,8 +37,11 @@ type ReleaseStaged struct {
 
 	// Edition makes the leader compare the built rows with the live ones. It and Accept require ClusterVersionEditions.
 	Edition int `json:"edition,omitempty"`
-	// Accept lists the projections that are exempt from that comparison.
+	// Accept lists the projections whose values may change. Their rows may stop only if one had stopped by position Planned.
 	Accept []string `json:"accept,omitempty"`
+	// Planned is the position up to which the author has previewed the rows. Zero stands for the position of this event. It
+	// requires ClusterVersionConsent.
+	Planned uint64 `json:"planned,omitempty"`
 
 	// Only the proposed command has the definitions. The log stores each as an event of its own.
 	Schemas     []SchemaRegistered  `json:"schemas,omitempty"`
@@ -64,7 +67,8 @@ type CheckedRows struct {
 // CheckedDefinition is the payload of a client's projection-defined event from ClusterVersionSingleReleases on.
 type CheckedDefinition struct {
 	ProjectionDefined
-	// Abandonable tells the leader to abandon a redefinition with guards if it stops a row that the live one does not.
+	// Abandonable tells the leader to abandon a redefinition with guards if it stops a row that the live one does not. If the
+	// projection is under an edition, it also makes the leader compare the rows.
 	Abandonable bool `json:"abandonable,omitempty"`
 	// MayDropDeleted tells the leader to rebuild without the deleted events if their retained fields turn out not to suffice.
 	MayDropDeleted bool `json:"may_drop_deleted,omitempty"`

@@ -318,6 +318,9 @@ const (
 	// ClusterVersionUnreadFields lets the leader remove any field from extracts that no projection reads any more.
 	ClusterVersionUnreadFields = 13
 
+	// ClusterVersionConsent applies an edition's rule for rows to every route that changes a projection which was released under it.
+	ClusterVersionConsent = 13
+
 	// ClusterVersionNewest is the highest version that this release supports. A new log starts with it if all nodes
 	// support it.
 	ClusterVersionNewest = 13

@@ -2,9 +2,9 @@ package api
 
 import "github.com/go-json-experiment/json/jsontext"
 
-// ReleaseComparison describes how a release would change the rows of existing projections.
+// ReleaseComparison describes how a release would change the rows of projections.
 type ReleaseComparison struct {
-	// One entry for each projection that would be rebuilt, and that the caller may read.
+	// One entry for each projection that would be rebuilt or is new and has guards, and that the caller may read.
 	Projections []RowComparison `json:"projections"`
 }
 
@@ -16,7 +16,9 @@ type RowComparison struct {
 	Changed    int    `json:"changed"` // Rows with other values, and stopped rows that would resume.
 	Appeared   int    `json:"appeared"`
 	Vanished   int    `json:"vanished"`
-	Stopped    int    `json:"stopped"` // Rows that would newly stop, and events for which the key would newly fail.
+	// Rows that would newly stop, and events for which the key would newly fail. If the projection gets its first guards, those
+	// that have already failed count too.
+	Stopped int `json:"stopped"`
 	// Rows that were not compared, because some of their events were erased meanwhile.
 	Skipped int `json:"skipped,omitzero"`
 	// Rows in which a field changes that a live or a new guard depends on.
@@ -25,6 +27,8 @@ type RowComparison struct {
 	GuardedInit bool `json:"guarded_init,omitzero"`
 	// Rows in which a field changes that a waiting workflow depends on.
 	Awaited int `json:"awaited"`
+	// The projection was released under an edition, so even a release without one needs consent.
+	UnderEdition bool `json:"under_edition,omitzero"`
 	// Up to five differences. Those that need consent come first.
 	Examples []RowDifference `json:"examples,omitempty"`
 }

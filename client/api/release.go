@@ -13,10 +13,14 @@ type Release struct {
 	// Accept definitions that stop rows, and schemas that change the verdicts of guards or cannot convert some events.
 	StopRows bool `json:"stop_rows,omitzero"`
 	// The edition whose rules apply: 2027. The leader then abandons the release if it would stop a row, or change a value that a
-	// guard or a waiting workflow reads, even with `stop_rows`. Requires cluster version 12.
+	// guard or a waiting workflow reads, even with `stop_rows`. Requires cluster version 12. From version 13, the same applies without
+	// an edition to the projections that were released under one, unless `stop_rows` is set.
 	Edition int `json:"edition,omitzero"`
-	// Projections whose rows may stop or change in these ways.
+	// Projections whose rows may change in these ways. Their rows may stop only if an event up to `planned` stops one.
 	Accept []string `json:"accept,omitempty"`
+	// The position up to which you have previewed the rows: `through` in the comparison. The default is the position at which
+	// the release is staged. Requires cluster version 13.
+	Planned uint64 `json:"planned,omitzero"`
 }
 
 // StateAbandoned is the state of a release that was discarded before it changed anything.

@@ -51,11 +51,11 @@ type Activator struct {
 	id        string
 	voters    *Voters
 	logger    *slog.Logger
-	delays    delays        // accessed only by the loop goroutine
-	unchanged unchanged     // accessed only by the loop goroutine
-	release   ReleaseCheck  // accessed only by the loop goroutine
-	retained  RetainedCheck // accessed only by the loop goroutine
-	unbuilt   []uint64      // generations that this node was building when the last step began; accessed only by the loop goroutine
+	delays    delays       // accessed only by the loop goroutine
+	unchanged unchanged    // accessed only by the loop goroutine
+	release   ReleaseCheck // accessed only by the loop goroutine
+	builds    BuildChecks  // accessed only by the loop goroutine
+	unbuilt   []uint64     // generations that this node was building when the last step began; accessed only by the loop goroutine
 	*task.Loop
 }
 
@@ -178,7 +178,7 @@ func (l *Activator) putInForce(ctx context.Context) error {
 		if g.Live > 0 || slices.Contains(builtForPending, g) {
 			continue
 		}
-		check, err := CheckBuild(ctx, l.machine, catalog, g, &l.retained) // called outside of try, because it may exceed try's timeout
+		check, err := l.builds.Check(ctx, l.machine, catalog, g) // called outside of try, because it may exceed try's timeout
 		try("projection "+g.Name, g.ID, func(ctx context.Context) error {
 			switch {
 			case err != nil:
@@ -228,8 +228,13 @@ func (l *Activator) activatePending(ctx context.Context, c *projection.Catalog) 
 		}
 	}
 
-	var fault string
-	if pending.Release != nil || l.machine.ClusterVersion() >= event.ClusterVersionSingleReleases {
+	faulty, fault, err := l.builds.FaultOfWaiting(ctx, l.machine, c)
+	if err != nil {
+		return err
+	}
+	mayAbandon := pending.Release != nil || l.machine.ClusterVersion() >= event.ClusterVersionSingleReleases
+	if fault == "" && mayAbandon {
+		faulty = pending.ID
 		fault, err = l.faultOfRelease(ctx, c, reformed)
 		if err != nil {
 			return err
@@ -240,7 +245,7 @@ func (l *Activator) activatePending(ctx context.Context, c *projection.Catalog) 
 	defer cancel()
 	switch {
 	case fault != "":
-		return l.abandon(ctx, pending.ID, fault)
+		return l.abandon(ctx, faulty, fault)
 	case len(reformed) > 0:
 		return l.again(ctx, c, reformed)
 	}

@@ -1,9 +1,11 @@
 package rows
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 
 	"cairn/event"
 	"cairn/fsm"
@@ -18,9 +20,17 @@ type BuildCheck struct {
 	rows         event.CheckedRows
 }
 
-// CheckBuild verifies that a redefinition can apply the deleted events that it keeps. If it has guards, CheckBuild also
-// compares its stopped rows to the live ones. An error means that the check is not finished.
-func CheckBuild(ctx context.Context, m fsm.Reader, c *projection.Catalog, g *projection.Generation, retained *RetainedCheck) (none BuildCheck, err error) {
+// BuildChecks checks the redefinitions that belong to no release, and keeps the progress of unfinished checks. The zero value is
+// ready to use. It is not safe for concurrent use.
+type BuildChecks struct {
+	retained RetainedCheck
+	rows     map[uint64]*rowCheck // by generation
+}
+
+// Check verifies that a redefinition can apply the deleted events that it keeps. Unless it was forced, Check also compares its
+// rows to the live ones: all of them under an edition, and otherwise the stopped rows of a projection with guards. An error means
+// that the check is not finished.
+func (k *BuildChecks) Check(ctx context.Context, m *fsm.Machine, c *projection.Catalog, g *projection.Generation) (none BuildCheck, err error) {
 	live, _ := c.Find(g.Name)
 	if live == nil || live.Defined == g.Defined {
 		return none, nil
@@ -28,10 +38,11 @@ func CheckBuild(ctx context.Context, m fsm.Reader, c *projection.Catalog, g *pro
 	builtPosition := m.Folds().Folded(g.ID).Position
 	v := m.View(0)
 	defer v.Close()
-	if check, err := checkRetained(ctx, m, c, g, retained); check.Fault != "" || err != nil {
+	if check, err := checkRetained(ctx, m, c, g, &k.retained); check.Fault != "" || err != nil {
 		return check, err
 	}
-	if submitted, err := submittedAs(v, g); !submitted.Abandonable || !g.Guarding() || err != nil {
+	isCompared := isUnderEdition(m, c, g.Name)
+	if submitted, err := submittedAs(v, g); !submitted.Abandonable || !g.Guarding() && !isCompared || err != nil {
 		return none, err
 	}
 
@@ -43,6 +54,8 @@ func CheckBuild(ctx context.Context, m fsm.Reader, c *projection.Catalog, g *pro
 		return BuildCheck{Fault: blockedText(g, blocked)}, nil
 	case builtPosition < g.ID: // a later deletion may still remove a stopped row
 		return none, errNotBuilt
+	case isCompared:
+		return k.compare(ctx, m, v, c, g)
 	}
 
 	position, err := newFailure(m, v, live, g)
@@ -55,7 +68,57 @@ func CheckBuild(ctx context.Context, m fsm.Reader, c *projection.Catalog, g *pro
 	return BuildCheck{rows: event.CheckedRows{CheckedThrough: map[string]uint64{g.Name: builtPosition}}}, nil
 }
 
-// checkRetained is the part of CheckBuild that concerns deleted events. It does not wait for the build.
+// FaultOfWaiting is like Check for the redefinitions under an edition that would go live with the pending schemas of c. If one
+// has a fault, it returns the position to abandon, and the reason.
+func (k *BuildChecks) FaultOfWaiting(ctx context.Context, m *fsm.Machine, c *projection.Catalog) (position uint64, why string, err error) {
+	pending, _, waiting := c.Pending()
+	v := m.View(0)
+	defer v.Close()
+	for _, g := range waiting {
+		live, _ := c.Find(g.Name)
+		if pending.Release.Defines(g.Name) || !isUnderEdition(m, c, g.Name) || live.Defined == g.Defined {
+			continue
+		}
+		submitted, err := submittedAs(v, g)
+		if err != nil {
+			return 0, "", err
+		}
+		if !submitted.Abandonable {
+			continue
+		}
+		// The dry run of the schemas has relied on a redefinition that precedes them, so they cannot go live without it.
+		if check, err := k.compare(ctx, m, v, c, g); check.Fault != "" || err != nil {
+			return max(g.Defined, pending.ID), check.Fault, err
+		}
+	}
+	return 0, "", nil
+}
+
+// compare continues the check of a redefinition under an edition that was submitted without consent.
+func (k *BuildChecks) compare(ctx context.Context, m *fsm.Machine, v *fsm.View, c *projection.Catalog, g *projection.Generation) (none BuildCheck, err error) {
+	if k.rows == nil {
+		k.rows = map[uint64]*rowCheck{}
+	}
+	maps.DeleteFunc(k.rows, func(generation uint64, _ *rowCheck) bool { return !c.Has(generation) })
+	rows := cmp.Or(k.rows[g.ID], new(rowCheck))
+	k.rows[g.ID] = rows
+	if !rows.areBuilt(m, []*projection.Generation{g}, v.Position()) {
+		return none, errNotBuilt
+	}
+
+	rows.forgetExpired()
+	live, _ := c.Find(g.Name)
+	given := consent{remedy: "it was released under an edition, so change it with 'cairn apply', which shows the rows, " +
+		"or accept that with 'cairn projection apply --force' (force in the API)"}
+	checked := map[string]uint64{}
+	if why, err := rows.fault(ctx, m, v, live, g, given, checked); why != "" || err != nil {
+		return BuildCheck{Fault: why}, err
+	}
+	rows.notePassed()
+	return BuildCheck{rows: event.CheckedRows{CheckedThrough: checked}}, nil
+}
+
+// checkRetained is the part of BuildChecks.Check that concerns deleted events. It does not wait for the build.
 func checkRetained(ctx context.Context, m fsm.Reader, c *projection.Catalog, g *projection.Generation, retained *RetainedCheck) (none BuildCheck, err error) {
 	fault, err := retained.Fault(ctx, m, c, g)
 	if fault == "" || err != nil {

@@ -105,6 +105,15 @@ func (r *generationReader) wasRemovedLater(key string) (bool, error) {
 	}
 }
 
+// noRows implements comparedRows for a projection that does not exist.
+type noRows struct{}
+
+func (noRows) keysFrom(string) ([]string, error) { return nil, nil }
+
+func (noRows) rowsOf(_ context.Context, keys []string) ([]*projection.Row, error) {
+	return slices.Repeat([]*projection.Row{{}}, len(keys)), nil
+}
+
 // rowComparison is a comparison in progress. It is not safe for concurrent use.
 type rowComparison struct {
 	*differences
@@ -126,6 +135,20 @@ func (c *rowComparison) step(ctx context.Context, rd *Reader, proposed comparedR
 	if err != nil {
 		return err
 	}
+	return c.addBatch(pairs, next, position, erasedKeys)
+}
+
+// stepFirst is like step for a first definition, which has no live rows.
+func (c *rowComparison) stepFirst(ctx context.Context, proposed comparedRows, position uint64, before string, erasedKeys func() (map[string]bool, error)) error {
+	pairs, next, err := readBatch(ctx, noRows{}, proposed, c.from, before)
+	if err != nil {
+		return err
+	}
+	return c.addBatch(pairs, next, position, erasedKeys)
+}
+
+// addBatch counts a result of readBatch.
+func (c *rowComparison) addBatch(pairs []rowPair, next string, position uint64, erasedKeys func() (map[string]bool, error)) error {
 	isErased, err := erasedKeys()
 	if err != nil {
 		return err

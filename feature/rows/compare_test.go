@@ -55,7 +55,7 @@ func compareDuringChanges(t *testing.T, key string) {
 	go func() {
 		defer close(done)
 		for _, maxBytes := range []int{2 << 10, 30 << 10, rows.PreviewBytes} {
-			got, err := rows.NewReader(m.Machine).Compare(t.Context(), draft.Catalog(), draft.Rebuilds(), maxBytes)
+			got, err := rows.NewReader(m.Machine).Compare(t.Context(), draft.Catalog(), draft.Builds(), maxBytes)
 			if err != nil || len(got) != 2 || got[0].Changed != streams/2 || got[0].Differences() != streams/2 || got[1].Differences() != 0 {
 				t.Errorf("comparisons within %d bytes = %+v, %v, want only %d changed rows in the first", maxBytes, got, err, streams/2)
 			}

@@ -29,6 +29,7 @@ type differences struct {
 	oldInit, newInit []byte
 	guarded          projection.StateFields
 	awaited          map[string]*projection.StateFields // by row key
+	addsGuards       bool                               // see the function of this name
 	urgentExamples   int                                // the number of leading examples that need consent
 }
 
@@ -40,9 +41,16 @@ func changesAny(changes []jsondiff.Change, fields *projection.StateFields) bool 
 	})
 }
 
+// newDifferences returns an empty count. live is nil for a first definition, whose values have no readers yet.
 func newDifferences(ctx context.Context, m fsm.Reader, live, next *projection.Generation) (d *differences, err error) {
-	d = &differences{oldInit: live.Definition().Init, newInit: next.Definition().Init}
-	d.Projection = live.Name
+	d = &differences{oldInit: next.Definition().Init, newInit: next.Definition().Init, addsGuards: addsGuards(live, next)}
+	d.Projection = next.Name
+	d.UnderEdition = isUnderEdition(m, m.Catalog(), next.Name)
+	if live == nil {
+		return d, nil
+	}
+
+	d.oldInit = live.Definition().Init
 	if d.awaited, err = awaitedFields(ctx, m, live.Name); err != nil {
 		return nil, err
 	}
@@ -116,7 +124,7 @@ func (d *differences) add(p *rowPair) error {
 	if !existed && !exists {
 		return nil
 	}
-	if p.new.Failed != nil && p.old.Failed == nil {
+	if p.new.Failed != nil && (p.old.Failed == nil || d.addsGuards) {
 		d.addStopped(p.key, p.new.Failed)
 		return nil
 	}

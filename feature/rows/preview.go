@@ -26,7 +26,7 @@ type preview struct {
 	rowComparison
 	reader     *Reader
 	catalog    *projection.Catalog
-	live, next *projection.Generation
+	live, next *projection.Generation // live is nil for a first definition
 
 	erasedThrough uint64          // position of the last erasure that findErased has read
 	isErased      map[string]bool // the rows that erasures have changed since the current replay began
@@ -38,9 +38,6 @@ func (rd *Reader) Compare(ctx context.Context, c *projection.Catalog, generation
 	var all []*preview
 	for _, next := range generations {
 		live, _ := rd.m.Catalog().Find(next.Name)
-		if live == nil {
-			return nil, ErrNoProjection
-		}
 		p := &preview{reader: rd, catalog: c, live: live, next: next, erasedThrough: rd.m.Erasures().NewestPosition()}
 		if p.differences, err = newDifferences(ctx, rd.m, live, next); err != nil {
 			return nil, err
@@ -106,7 +103,13 @@ func awaitTables(ctx context.Context, filling *fsm.PastRows, previews []*preview
 func (p *preview) compareTable(ctx context.Context, table *fold.RowTable, position uint64) error {
 	keys, before := table.Keys()
 	for isFirst := true; isFirst || p.from != before; isFirst = false {
-		if err := p.step(ctx, p.reader, tableRows{table, keys}, position, before, p.findErased); err != nil {
+		var err error
+		if p.live == nil {
+			err = p.stepFirst(ctx, tableRows{table, keys}, position, before, p.findErased)
+		} else {
+			err = p.step(ctx, p.reader, tableRows{table, keys}, position, before, p.findErased)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -132,7 +135,7 @@ func (p *preview) findErased() (map[string]bool, error) {
 		}
 		for _, g := range []*projection.Generation{p.live, p.next} {
 			switch {
-			case !applies(g, &e):
+			case g == nil || !applies(g, &e):
 			case g.ByStream():
 				p.isErased[e.Stream] = true
 			case e.Erased: // its rows are unknown
@@ -150,14 +153,16 @@ func (p *preview) findErased() (map[string]bool, error) {
 }
 
 // addUnkeyed counts the events for which only the new definition cannot compute a key.
-func (p *preview) addUnkeyed(failures []projection.Failure) error {
+func (p *preview) addUnkeyed(failures []projection.Failure) (err error) {
 	v := p.reader.m.View(0)
 	defer v.Close()
 	live, _ := p.reader.m.Catalog().Find(p.Projection) // an erasure may have replaced p.live
 	for _, f := range failures {
-		isKnown, err := HasFailed(v, cmp.Or(live, p.live), &api.FailedRow{Position: f.Position})
-		if err != nil {
-			return err
+		isKnown := false
+		if !p.addsGuards && p.live != nil {
+			if isKnown, err = HasFailed(v, cmp.Or(live, p.live), &api.FailedRow{Position: f.Position}); err != nil {
+				return err
+			}
 		}
 		if !isKnown && !v.Erasures.Erased(f.Position) {
 			p.addStopped("", &f)

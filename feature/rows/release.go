@@ -1,7 +1,6 @@
 package rows
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -23,16 +22,12 @@ type ReleaseCheck struct {
 	release   uint64 // the release to which the fields below refer
 	converted uint64 // all events up to this position can be converted
 	timers    uint64 // the same for the pending timers that were set up to this position
-	head      uint64 // see areBuilt
 	keeps     bool   // no projection drops deleted events without consent
 	retained  RetainedCheck
 
 	compared map[string]uint64 // see event.CheckedRows
 	searched map[uint64]bool   // the generations in which missedUpcast has found nothing
-
-	reader      *Reader
-	comparisons map[uint64]*rowComparison // by generation
-	passed      time.Time                 // when those had first all passed, or zero
+	rows     rowCheck
 }
 
 // Run continues the check of the staged release of c, all of whose generations must be defined. It returns the reason to
@@ -42,7 +37,7 @@ func (k *ReleaseCheck) Run(ctx context.Context, m *fsm.Machine, c *projection.Ca
 	v := m.View(0)
 	defer v.Close()
 	if k.release != pending.ID {
-		*k = ReleaseCheck{release: pending.ID, searched: map[uint64]bool{}, reader: NewReader(m), comparisons: map[uint64]*rowComparison{}}
+		*k = ReleaseCheck{release: pending.ID, searched: map[uint64]bool{}}
 	}
 
 	if !k.keeps {
@@ -69,7 +64,7 @@ func (k *ReleaseCheck) Run(ctx context.Context, m *fsm.Machine, c *projection.Ca
 		}
 	}
 
-	if !k.areBuilt(m, generations, v.Position()) {
+	if !k.rows.areBuilt(m, generations, v.Position()) {
 		return "", errNotBuilt
 	}
 	if !pending.Release.StopRows {
@@ -80,19 +75,14 @@ func (k *ReleaseCheck) Run(ctx context.Context, m *fsm.Machine, c *projection.Ca
 		k.timers = v.Position()
 	}
 
-	if !k.passed.IsZero() && time.Since(k.passed) > comparisonLife {
-		clear(k.comparisons)
-		k.passed = time.Time{}
-	}
+	k.rows.forgetExpired()
 	k.compared = map[string]uint64{}
 	for _, g := range generations {
 		if why, err := k.faultOfBuild(ctx, m, v, c, g); why != "" || err != nil {
 			return why, err
 		}
 	}
-	if k.passed.IsZero() {
-		k.passed = time.Now()
-	}
+	k.rows.notePassed()
 	return "", nil
 }
 
@@ -113,14 +103,6 @@ func (k *ReleaseCheck) LiveCommand(p *projection.Pending, built uint64, keeps, l
 	body := event.ReleaseLive{Release: p.ID, Built: built, Keeps: keeps, Later: later}
 	body.CheckedThrough = k.compared
 	return event.SystemCommand(event.StreamTypes, event.TypeReleaseLive, body)
-}
-
-// areBuilt reports whether the generations have reached the position at which the previous call found the log. Under
-// constant appends they never reach the current one.
-func (k *ReleaseCheck) areBuilt(m fsm.Reader, all []*projection.Generation, head uint64) bool {
-	target := cmp.Or(k.head, head)
-	k.head = head
-	return !slices.ContainsFunc(all, func(g *projection.Generation) bool { return m.Folds().Folded(g.ID).Position < target })
 }
 
 // droppedWithoutConsent repeats a check of the dry run, because events may have been deleted before the release was staged.
@@ -157,15 +139,11 @@ func (k *ReleaseCheck) faultOfBuild(ctx context.Context, m *fsm.Machine, v *fsm.
 		return blockedText(g, blocked), nil
 	}
 
-	// Another client's redefinition that waits for the release has changes of its own, which the release cannot accept.
-	isCausedByRelease := live != nil && (pending.Release.Defines(g.Name) || live.Defined == g.Defined)
-	// A team cannot accept for another one, whose projection must not block its schemas unless it has guards.
-	isProtected := slices.Contains(pending.Release.Protected, g.Name)
-	isOverridden := pending.Release.StopRows && !pending.Release.Defines(g.Name) && !isProtected
-	if pending.Release.Edition > 0 && isCausedByRelease && (g.Guarding() || !isOverridden) {
-		return k.faultOfRows(ctx, m, v, pending.Release, live, g)
+	if needsConsent(m, c, live, g) {
+		return k.rows.fault(ctx, m, v, live, g, consentOfRelease(pending.Release, g.Name), k.compared)
 	}
 
+	isProtected := slices.Contains(pending.Release.Protected, g.Name)
 	if live == nil || pending.Release.StopRows && !isProtected {
 		return "", nil
 	}
@@ -197,6 +175,22 @@ func (k *ReleaseCheck) faultOfBuild(ctx context.Context, m *fsm.Machine, v *fsm.
 	return fmt.Sprintf("the event at position %d would stop a row of projection %s: correct the upcast or the projection", position, g.Name), nil
 }
 
+// needsConsent reports whether the edition's rule for rows applies to the build g of the staged release of c. live may be nil.
+func needsConsent(m fsm.Reader, c *projection.Catalog, live, g *projection.Generation) bool {
+	release := c.Staged().Release
+	// A team cannot accept for another one, whose projection must not block its schemas unless it has guards.
+	mayStop := release.StopRows && !slices.Contains(release.Protected, g.Name)
+	switch {
+	case live == nil:
+		return release.Edition > 0 && g.Guarding()
+	case !release.Defines(g.Name) && live.Defined != g.Defined:
+		return false // another client's redefinition has its own consent; see BuildChecks.FaultOfWaiting
+	case release.Edition > 0:
+		return g.Guarding() || release.Defines(g.Name) || !mayStop
+	}
+	return isUnderEdition(m, c, g.Name) && !mayStop
+}
+
 // missedUpcast is UnconvertibleFor, but searches only once for each generation. A single schema may stop the rows of a
 // projection without guards, but not for these events, because no change of its rules would recover them.
 func (k *ReleaseCheck) missedUpcast(ctx context.Context, v *fsm.View, c *projection.Catalog, live, g *projection.Generation) (uint64, error) {
@@ -218,21 +212,24 @@ func blockedText(g *projection.Generation, blocked *fold.BlockedError) string {
 		"give the event a key, or null if it belongs to no row", g.Name, blocked.Position)
 }
 
-// newFailure returns the position of the first event that has stopped a row of g but not of live, or 0.
+// newFailure returns the position of the first event that has stopped a row of g but not of live, or 0. live may be nil.
 func newFailure(m fsm.Reader, v *fsm.View, live, g *projection.Generation) (uint64, error) {
-	reached := m.Folds().Folded(live.ID).Position
+	var reached uint64
+	if live != nil {
+		reached = m.Folds().Folded(live.ID).Position
+	}
 	erasures := m.Erasures()
 	position, err := fold.FindFailure(v.State(), g, 0, func(f fold.Failure) (bool, error) {
 		if erasures.Erased(f.Position) {
 			return false, nil
 		}
-		if !live.Guarding() && f.Position > reached {
+		if live != nil && !live.Guarding() && f.Position > reached {
 			return false, errNotBuilt // the event may stop the live row too
 		}
 		row := &api.FailedRow{Key: f.Key, Position: f.Position}
 		stopped, err := HasFailed(v, g, row) // false if the row has been removed since
-		if err != nil {
-			return false, err
+		if err != nil || live == nil {
+			return stopped, err
 		}
 		stoppedInLive, err := HasFailed(v, live, row)
 		return stopped && !stoppedInLive, err

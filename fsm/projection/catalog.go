@@ -52,6 +52,7 @@ type named struct {
 	erased     uint64          // position of the latest erasure that may affect the projection's rows
 	redefined  uint64          // position at which the live rules took effect
 	retired    *[]RetiredRules // the definitions that were live before, newest first; Apply does not depend on them
+	hadEdition bool            // the live definition has no edition, but an earlier one had; see UnderEdition
 }
 
 // newest returns the generation that was defined last, or nil.
@@ -411,6 +412,7 @@ func (c *Catalog) with(name string, n named) *Catalog {
 		n.erased = max(n.erased, c.names[name].erased)
 		n.redefined = c.names[name].redefinedWith(n.live)
 		n.retired = c.names[name].retiredWith(n.live)
+		n.hadEdition = c.names[name].hadEditionWith(n.live)
 	}
 	next := new(*c)
 	next.names = maps.Clone(c.names)

@@ -42,6 +42,7 @@ type savedName struct {
 	Live, Next        *savedGeneration
 	Erased, Redefined uint64
 	Retired           []savedRetired
+	HadEdition        bool `json:",omitempty"` // never set before event.ClusterVersionConsent, so earlier summaries stay valid
 }
 
 type savedRetired struct {
@@ -127,6 +128,7 @@ func (s *catalogSaver) registry(types *schema.Registry) (reference int) {
 
 func (s *catalogSaver) name(name string, n named) savedName {
 	saved := savedName{Name: name, Live: s.generation(n.live), Next: s.generation(n.next), Erased: n.erased, Redefined: n.redefined}
+	saved.HadEdition = n.hadEdition
 	if n.retired != nil {
 		for _, r := range *n.retired {
 			saved.Retired = append(saved.Retired, savedRetired{r.Digest[:], r.Pins, r.Latest, r.ReplacedPosition})
@@ -270,7 +272,7 @@ func (r *catalogRestorer) restoreRegistries(all []savedSchema) error {
 }
 
 func (r *catalogRestorer) name(saved *savedName) (n named, err error) {
-	n = named{erased: saved.Erased, redefined: saved.Redefined}
+	n = named{erased: saved.Erased, redefined: saved.Redefined, hadEdition: saved.HadEdition}
 	var retired []RetiredRules
 	for _, rules := range saved.Retired {
 		retired = append(retired, RetiredRules{[sha256.Size]byte(rules.Digest), rules.Pins, rules.Latest, rules.Replaced})

@@ -29,6 +29,21 @@ func (d *Definition) LacksOnlyEdition(current *Definition) bool {
 	return bytes.Equal(adopted.Canonical(), current.Canonical())
 }
 
+// UnderEdition reports whether a projection was released under an edition, so that its rows change only with consent. That lasts
+// until the projection is deleted. Otherwise a harmless redefinition without the edition would admit a harmful one.
+func (c *Catalog) UnderEdition(name string) bool {
+	n := c.names[name]
+	return n.hadEdition || n.live != nil && n.live.def.Edition > 0
+}
+
+// hadEditionWith returns the value of n.hadEdition once live, which may be nil, has replaced n.live.
+func (n named) hadEditionWith(live *Generation) bool {
+	if n.live == nil || live == nil || live.def.Edition > 0 {
+		return false
+	}
+	return n.hadEdition || n.live.def.Edition > 0 && live.Version >= event.ClusterVersionConsent
+}
+
 // showPinnedNames gives event.type the name of the pinned version, under an edition.
 func (p *Projection) showPinnedNames() {
 	if p.def.Edition == 0 {

@@ -1,6 +1,7 @@
 package projection
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -22,6 +23,7 @@ type Release struct {
 	DropDeleted []string // see event.ReleaseStaged
 	Edition     int      // see event.ReleaseStaged
 	Accept      []string // see event.ReleaseStaged
+	Planned     uint64   // see event.ReleaseStaged; never zero
 	// members holds the projections that the release defines, each with the unfinished build that it replaced, or nil.
 	members map[string]*Generation
 }
@@ -147,6 +149,7 @@ func (c *Catalog) stage(body *event.ReleaseStaged, position uint64) (*Catalog, e
 		DropDeleted: body.DropDeleted,
 		Edition:     body.Edition,
 		Accept:      body.Accept,
+		Planned:     min(cmp.Or(body.Planned, position), position),
 		members:     map[string]*Generation{},
 	}
 	next.pending = &Pending{ID: position, Release: release}
@@ -239,12 +242,12 @@ func (c *Catalog) abandon(body *event.ReleaseAbandoned, position uint64) (*Catal
 	return next, nil
 }
 
-// redefinition returns the build of the definition at a position, if it would replace another one independently of a release.
+// redefinition returns the build of the definition at a position, if it would replace another one and belongs to no release.
 func (c *Catalog) redefinition(position uint64) *Generation {
 	for _, g := range c.Generations() {
 		live := c.names[g.Name].live
 		replacesOther := live != nil && live.Defined != g.Defined
-		if g.Defined == position && replacesOther && !c.waits(g) {
+		if g.Defined == position && replacesOther && !c.release().Defines(g.Name) {
 			return g
 		}
 	}

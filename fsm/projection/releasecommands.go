@@ -152,7 +152,10 @@ func (s *sequence) abandon(e *event.Event, version uint32) error {
 	if err := json.Unmarshal(e.Data, &abandoned); err != nil {
 		return fmt.Errorf("%s: %w", e.Type, err)
 	}
-	if version < event.ClusterVersionSingleReleases { // only a staged release can be abandoned
+	// Earlier versions can abandon only a staged release, or a redefinition that waits for no schema.
+	redefinition := s.catalog.redefinition(abandoned.Release)
+	isWaiting := redefinition != nil && s.catalog.waits(redefinition)
+	if version < event.ClusterVersionSingleReleases || isWaiting && version < event.ClusterVersionConsent {
 		if err := s.catalog.checkEnd(abandoned.Release, true /* abandons */); err != nil {
 			return err
 		}

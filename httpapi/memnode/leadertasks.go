@@ -129,6 +129,14 @@ func (n *Node) enforceBuilt() (more bool) {
 
 // endOf returns the command that activates a built schema or release, or that abandons a faulty release.
 func (n *Node) endOf(catalog *projection.Catalog, pending *projection.Pending) (event.Command, error) {
+	faulty, why, err := new(rows.BuildChecks).FaultOfWaiting(context.Background(), n.Machine, catalog)
+	if err != nil {
+		return event.Command{}, err
+	}
+	if why != "" {
+		return rows.AbandonCommand(faulty, why)
+	}
+
 	var check rows.ReleaseCheck
 	if pending.Release != nil {
 		fault, err := check.Run(context.Background(), n.Machine, catalog)
@@ -144,7 +152,7 @@ func (n *Node) endOf(catalog *projection.Catalog, pending *projection.Pending) (
 
 // endOfBuild is like endOf for a generation that belongs to no release.
 func (n *Node) endOfBuild(catalog *projection.Catalog, g *projection.Generation) (event.Command, error) {
-	check, err := rows.CheckBuild(context.Background(), n.Machine, catalog, g, new(rows.RetainedCheck))
+	check, err := new(rows.BuildChecks).Check(context.Background(), n.Machine, catalog, g)
 	switch {
 	case err != nil:
 		return event.Command{}, err

@@ -53,8 +53,10 @@ func checkEdition(x *request.Exchange, base *trial.Sandbox, release *api.Release
 	switch version := base.ClusterVersion(); {
 	case release.Edition == 0 && len(release.Accept) == 0:
 		return nil
+	case release.Edition == 0 && version >= event.ClusterVersionConsent: // the accepted projections may be under an edition
 	case release.Edition != event.Edition2027:
-		return request.Problemf(api.CodeInvalidRequest, "edition: must be %d, or be omitted together with accept", event.Edition2027)
+		return request.Problemf(api.CodeInvalidRequest, "edition: must be %d; below cluster version %d, accept requires it",
+			event.Edition2027, event.ClusterVersionConsent)
 	case version < event.ClusterVersionEditions:
 		return request.Problemf(api.CodeInvalidRequest, "editions need cluster version %d, and this cluster has version %d: see 'cairn cluster upgrade'",
 			event.ClusterVersionEditions, version)

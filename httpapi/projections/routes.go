@@ -115,7 +115,8 @@ func (s *Service) Routes() []request.Route {
 			Params: []request.Param{
 				{Name: "force", Form: "Flag", Text: "If `true`, accept a definition that would otherwise get 422 because it fails for every tested event, or because it has " +
 					"guards and an event's row key cannot be computed. In the latter case it does not go live. Also accept a redefinition with guards " +
-					"that stops rows, which nodes otherwise abandon."},
+					"that stops rows, which nodes otherwise abandon. For a projection that was released under an edition, also accept any stopped rows, and " +
+					"changes of values that a guard or a waiting workflow reads."},
 				{Name: "drop_deleted", Form: "Flag", Text: "If `true`, accept that the rows permanently lose the effects of deleted events. Otherwise such a change gets 409 `drops-deleted`."},
 				paramDefinerPins,
 			},
@@ -156,7 +157,8 @@ func (s *Service) Routes() []request.Route {
 			ID:     "registerSchema", Summary: "Register the next schema version of an event type",
 			Params: []request.Param{
 				{Name: "stop_rows", Form: "Flag", Text: "If `true`, register the schema even if rows of projections with guards, or of other teams' projections without guards, fail on the upcast events, " +
-					"if guards would decide differently, or if events would miss the upcast. Otherwise that is rejected with 422."},
+					"if guards would decide differently, if a projection that was released under an edition would need consent, " +
+					"or if events would miss the upcast. Otherwise that is rejected with 422."},
 				{Name: "drop_deleted", Form: "string", Text: "Projections, separated by commas, that may lose the effects of deleted events that the schema cannot convert. " +
 					"Otherwise such a schema gets 409 `drops-deleted`."},
 				{Name: "dry_run", Form: "Flag", Text: "If `true`, report the effect on events, projections and clients without registering anything."},

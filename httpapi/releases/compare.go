@@ -52,13 +52,18 @@ func (s *Service) compareDraft(x *request.Exchange, draft *trial.Draft) (result 
 	defer cancel()
 	defer context.AfterFunc(s.Ending, cancel)()
 	var changed []*projection.Generation
-	for _, next := range draft.Rebuilds() {
+	for _, next := range draft.Builds() {
 		current := s.Reads.Catalog()
 		live, _ := current.Find(next.Name)
-		if live == nil || !rows.MayRead(current, x.Caller, next.Name) {
+		switch {
+		case live == nil: // only guards give a first definition an effect, because its stopped rows then reject appends
+			isDefined := draft.Catalog().Staged().Release.Defines(next.Name)
+			if !isDefined || !next.Guarding() || !rows.MayRead(draft.Catalog(), x.Caller, next.Name) {
+				continue
+			}
+		case !rows.MayRead(current, x.Caller, next.Name):
 			continue
-		}
-		if next.Origin() == live.Origin() { // it keeps the live rows, so a change of guards need not wait for a replay
+		case next.Origin() == live.Origin(): // it keeps the live rows, so a change of guards need not wait for a replay
 			continue
 		}
 		// This keeps new rules from revealing deleted fields that are still on the disk.

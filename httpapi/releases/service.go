@@ -133,6 +133,8 @@ func readRelease(x *request.Exchange) (*api.Release, error) {
 			return err
 		case "accept":
 			return d.Texts(&release.Accept, maxSteps)
+		case "planned":
+			return d.Uint64(&release.Planned)
 		case "drop_deleted":
 			return d.Texts(&release.DropDeleted, maxSteps)
 		}

@@ -166,7 +166,7 @@ func TestRedefinition_AppendAfterLastCheck(t *testing.T) {
 			b.define("account", sharing(account))
 			m := b.Store.Machine
 			g := m.Catalog().Newest("account")
-			check, err := rows.CheckBuild(t.Context(), m, m.Catalog(), g, new(rows.RetainedCheck))
+			check, err := new(rows.BuildChecks).Check(t.Context(), m, m.Catalog(), g)
 			if check.Fault != "" || err != nil {
 				t.Fatalf("check: got %q, %v; want no fault", check.Fault, err)
 			}

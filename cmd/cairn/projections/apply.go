@@ -49,11 +49,11 @@ command waits until all are active, indefinitely unless you set --timeout.
 
 If a type has several versions, each projection states its own, as in "schemas: {Paid: 1}".
 Omitted group settings take their defaults. The plan shows how the rows change. Stopping a row,
-changing a value that a guard or a waiting workflow reads, or abandoning a group's waiting
-events needs --accept. To roll back, apply the previous folder.
+changing a value that a guard or a waiting workflow reads, or abandoning the events that wait
+for a group or a workflow needs --accept. To roll back, apply the previous folder.
 
 Without an edition, the cluster infers omitted versions and keeps omitted settings, and these
-findings are only warnings.
+findings are only warnings, except for a projection that was released under the edition.
 
 A node simulates the release, and nothing is written if it rejects a step. If the build finds
 a fault later, the nodes abandon the release, which then has changed nothing. After Ctrl-C the

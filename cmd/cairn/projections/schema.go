@@ -65,7 +65,9 @@ append this type. If it finds problems and runs on a terminal, it asks for confi
 A schema is rejected if it would stop rows of a projection with guards, change what a guard
 accepts, or miss an event that a row or a pending timer includes. Use 'cairn apply' to release
 it together with the projections that it affects. --stop-rows registers it anyway.
-A team also needs that flag to stop rows of another team's projection without guards.
+A team also needs that flag to stop rows of another team's projection without guards. So does
+any schema that changes guarded or awaited values, or stops rows, in a projection that was released
+under an edition.
 
 Nodes then check the whole log and rebuild the affected projections. If they find such a fault,
 they abandon the schema, and the command fails. It waits indefinitely unless you set --timeout.

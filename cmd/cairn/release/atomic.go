@@ -22,25 +22,34 @@ func (t *target) hasReleases() bool { return t.version >= event.ClusterVersionRe
 func (s *Step) isSchemaOrProjection() bool { return s.Kind == "schema" || s.Kind == "projection" }
 
 // atomicSteps returns the pending steps that must be submitted as one release. A lone projection needs none, because it
-// takes effect at one position anyway, and so it does not wait for other releases. Only a release can carry StopRows
-// or an edition.
+// takes effect at one position anyway, and so it does not wait for other releases. Only a release can carry StopRows,
+// Accept or an edition.
 func (p *Plan) atomicSteps() []*Step {
 	steps := slices.DeleteFunc(slices.Clone(p.Steps), func(s *Step) bool { return !s.Pending() || !s.isSchemaOrProjection() })
-	isLoneProjection := len(steps) == 1 && steps[0].Kind == "projection" && !p.StopRows && p.edition == 0
-	if !p.atomic || isLoneProjection {
+	isLoneProjection := len(steps) == 1 && steps[0].Kind == "projection"
+	hasOptions := p.StopRows || p.edition > 0 || len(p.accepted()) > 0
+	if !p.atomic || isLoneProjection && !hasOptions {
 		return nil
 	}
 	return steps
+}
+
+// accepted returns the names of Accept, unless the cluster has no use for them.
+func (p *Plan) accepted() []string {
+	if p.edition == 0 && p.version < event.ClusterVersionConsent {
+		return nil
+	}
+	return p.Accept
 }
 
 // request returns the body with which a node simulates or stages the steps.
 func (p *Plan) request(steps []*Step) api.Release {
 	var release api.Release
 	if p.atomic {
-		release = api.Release{Atomic: true, StopRows: p.StopRows, DropDeleted: p.DropDeleted}
+		release = api.Release{Atomic: true, StopRows: p.StopRows, DropDeleted: p.DropDeleted, Edition: p.edition, Accept: p.accepted()}
 	}
-	if p.edition > 0 {
-		release.Edition, release.Accept = p.edition, p.Accept
+	if p.version >= event.ClusterVersionConsent {
+		release.Planned = p.planned
 	}
 	for _, s := range steps {
 		release.Steps = append(release.Steps, s.request)

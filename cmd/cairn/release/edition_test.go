@@ -54,7 +54,7 @@ func sumsDefinition(rng *rand.Rand, key string) string {
 }
 
 // differencesOf is the model of a comparison. It works on the listings before and after a release.
-func differencesOf(before, after map[string]sumRow, isGuarded bool) (c api.RowComparison) {
+func differencesOf(before, after map[string]sumRow, isGuarded, addsGuards bool) (c api.RowComparison) {
 	keys := map[string]bool{}
 	for _, rows := range []map[string]sumRow{before, after} {
 		for key := range rows {
@@ -65,7 +65,7 @@ func differencesOf(before, after map[string]sumRow, isGuarded bool) (c api.RowCo
 		old, existed := before[key]
 		next, exists := after[key]
 		switch {
-		case next.isStopped && !old.isStopped:
+		case next.isStopped && (!old.isStopped || addsGuards):
 			c.Stopped++
 			continue
 		case !existed:
@@ -99,7 +99,7 @@ func TestEdition_ComparisonPredictsRelease(t *testing.T) {
 					s.changeHistory(rng)
 					next := sumsDefinition(rng, key)
 					if next != live {
-						s.checkRelease(next, strings.Contains(live+next, "state.Sum <"))
+						s.checkRelease(next, strings.Contains(live+next, "state.Sum <"), !strings.Contains(live, "rule") && strings.Contains(next, "rule"))
 					}
 					live = next
 				}
@@ -125,7 +125,7 @@ func (s shop) changeHistory(rng *rand.Rand) {
 	}
 }
 
-func (s shop) checkRelease(definition string, isGuarded bool) {
+func (s shop) checkRelease(definition string, isGuarded, addsGuards bool) {
 	ctx := s.t.Context()
 	s.t.Log(definition)
 	before := s.sums()
@@ -143,8 +143,9 @@ func (s shop) checkRelease(definition string, isGuarded bool) {
 	}
 	s.must(err)
 
-	want := differencesOf(before, s.sums(), isGuarded)
+	want := differencesOf(before, s.sums(), isGuarded, addsGuards)
 	want.Projection, want.Through, want.Examples = got.Projection, got.Through, got.Examples
+	want.UnderEdition = preview.Steps[1].Rows != nil
 	if fmt.Sprint(got) != fmt.Sprint(want) || len(got.Examples) != min(5, want.Differences()) {
 		s.t.Fatalf("comparison = %+v, want %+v", got, want)
 	}

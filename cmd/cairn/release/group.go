@@ -203,7 +203,7 @@ func (p *planner) recheckAbandoned(ctx context.Context, s *Step) error {
 // noteAbandoned reports the waiting events that a narrower group would never deliver.
 func (t *target) noteAbandoned(s *Step, events int) {
 	if events > 0 {
-		t.requireConsent(s, abandonedText(events))
+		t.requireConsent(s, abandonedText(events), t.edition > 0)
 	}
 }
 

@@ -182,9 +182,10 @@ type Plan struct {
 	Steps []*Step
 
 	target
-	hasProjections bool // the cluster had projections when the plan was made
-	atomic         bool // the schemas and projections are submitted as one release
-	simulated      bool // a node can simulate the steps
+	hasProjections bool   // the cluster had projections when the plan was made
+	atomic         bool   // the schemas and projections are submitted as one release
+	simulated      bool   // a node can simulate the steps
+	planned        uint64 // the position up to which Compare has covered all rows, or 0
 }
 
 // NewPlan compares set with a cluster of the given cluster version.

@@ -28,6 +28,9 @@ type Draft struct {
 func NewDraft(s *Sandbox, r *api.Release) (*Draft, error) {
 	d := &Draft{Sandbox: new(*s), before: s}
 	d.release = event.ReleaseStaged{Checked: s.catalog.Edited(), StopRows: r.StopRows, DropDeleted: r.DropDeleted, Edition: r.Edition, Accept: r.Accept}
+	if s.ClusterVersion() >= event.ClusterVersionConsent {
+		d.release.Planned = r.Planned
+	}
 	d.release.AllowsNarrowing = s.ClusterVersion() >= event.ClusterVersionSingleReleases
 	return d, d.add(event.StreamTypes, event.TypeReleaseStaged, d.release)
 }
@@ -114,12 +117,11 @@ func (d *Draft) define(body event.ProjectionDefined) error {
 	return err
 }
 
-// Rebuilds returns the generations that would replace live ones: those that the release defines, and those that its schemas affect.
-func (d *Draft) Rebuilds() (all []*projection.Generation) {
+// Builds returns the generations that the release would activate: those that it defines, and those that its schemas affect.
+func (d *Draft) Builds() (all []*projection.Generation) {
 	for _, name := range d.catalog.Names() {
 		live, next := d.catalog.Find(name)
 		switch {
-		case live == nil:
 		case next != nil:
 			all = append(all, next)
 		case len(d.catalog.AffectedTypes(live)) > 0 || d.catalog.LacksAliases(name):
