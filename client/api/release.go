@@ -47,6 +47,26 @@ type ReleaseStep struct {
 type ReleaseTrial struct {
 	// One result for each step, in order. The list ends early after a rejected step, or when the time limit is reached.
 	Steps []StepTrial `json:"steps"`
+	// The consumer groups and workflows whose workers would act on other existing events after the accepted steps.
+	Groups []GroupComparison `json:"groups,omitempty"`
+}
+
+// GroupComparison counts how a release would change the work of a consumer group or a workflow. Each count stops at 10,000.
+type GroupComparison struct {
+	Group string `json:"group"`
+	// Existing events that the group would newly deliver, or that would newly start a workflow.
+	Added int `json:"added"`
+	// Unacknowledged events that it would no longer deliver, or that would no longer start a workflow.
+	Abandoned int `json:"abandoned"`
+	// For a new group: the work that it would not take over from each group with the same `match`, or each workflow with the same
+	// start type. That work is lost if the new group replaces the other one.
+	Skipped []SkippedEvents `json:"skipped,omitempty"`
+}
+
+// SkippedEvents counts the unacknowledged events of an existing group that a new one would not deliver.
+type SkippedEvents struct {
+	Group  string `json:"group"`
+	Events int    `json:"events"`
 }
 
 // StepTrial is the predicted result of one step of a release.
@@ -57,7 +77,7 @@ type StepTrial struct {
 	SchemaTrial *SchemaTrial   `json:"schema_trial,omitzero"`           // The effect of a schema.
 	// The schema renames its type to a name that is already in use, so filters keep selecting by stored name.
 	Merges bool `json:"merges,omitzero"`
-	// The waiting events that a consumer group would no longer deliver, counted up to 10,000.
+	// Equals `abandoned` in the result's `groups`, for the first step of a consumer group or a workflow.
 	Abandoned int `json:"abandoned,omitzero"`
 	// Likely mistakes in a projection, such as an index that matches no row.
 	Warnings []string `json:"warnings,omitempty"`

@@ -161,23 +161,6 @@ func (s *Service) PutWorkflow(ctx context.Context, x *request.Exchange, name str
 	return existed, err
 }
 
-// Abandoned counts the waiting events that a group has lost by being redefined since before, which may be nil. It is meant for
-// a dry run, because a real group moves past those events.
-func (s *Service) Abandoned(ctx context.Context, before *group.Group) (int, error) {
-	if before == nil {
-		return 0, nil
-	}
-	after := s.Reads.Groups().Find(before.Name)
-	if after == nil {
-		return 0, nil
-	}
-	dropsHistory := before.History && !after.History
-	if !dropsHistory && !narrows(s.Reads.Catalog().Types(), &before.Match, &after.Match) {
-		return 0, nil
-	}
-	return dispatch.Abandoned(ctx, s.Reads, before, after)
-}
-
 // checkRedefinition returns an error if def may not replace the definition of the existing group g. replaces is the
 // position of the definition that the client means to replace, or nil.
 func (s *Service) checkRedefinition(name string, g *group.Group, def *group.Definition, replaces *uint64) error {

@@ -71,12 +71,7 @@ func (s *sandbox) perform(x *request.Exchange, step *api.ReleaseStep) (none api.
 	case "projection":
 		return s.projections.ReleaseProjection(ctx, x, step)
 	case "group":
-		before := s.state.Groups().Find(step.Name)
-		if err := s.putGroup(ctx, x, step); err != nil {
-			return none, err
-		}
-		abandoned, err := s.groups.Abandoned(x.Request.Context(), before)
-		return api.StepTrial{Abandoned: abandoned}, err
+		return none, s.putGroup(ctx, x, step)
 	case "process":
 		var d api.ProcessDefinition
 		if err := cmp.Or(event.CheckName(step.Name), json.Unmarshal(step.Definition, &d, json.RejectUnknownMembers(true))); err != nil {

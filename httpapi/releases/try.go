@@ -2,6 +2,7 @@ package releases
 
 import (
 	"net/http"
+	"slices"
 	"time"
 
 	"cairn/client/api"
@@ -35,6 +36,7 @@ func (s *Service) try(x *request.Exchange) error {
 		return err
 	}
 	x.LiftDeadline()
+	before := new(*sandbox.state)
 	trials, err := s.trySteps(x, sandbox, release, deadline)
 	if err != nil {
 		return err
@@ -45,8 +47,22 @@ func (s *Service) try(x *request.Exchange) error {
 			trial.SchemaTrial.Readers = s.Readers.Of(s.Reads.Catalog().Types(), release.Steps[i].Name)
 		}
 	}
+
+	performed := release.Steps[:len(trials)]
+	if last := len(trials) - 1; last >= 0 && trials[last].Refusal != "" {
+		performed = performed[:last] // the caller may lack the permission for it
+	}
+	groups, err := compareGroups(x.Request.Context(), x.Caller, performed, before, sandbox.state)
+	if err != nil {
+		return err
+	}
+	for _, g := range groups {
+		if i := slices.IndexFunc(performed, func(step api.ReleaseStep) bool { return isStepOf(step, g.Group) }); i >= 0 {
+			trials[i].Abandoned = g.Abandoned
+		}
+	}
 	x.SetPosition(s.Applied())
-	return x.AnswerJSON(http.StatusOK, &api.ReleaseTrial{Steps: trials})
+	return x.AnswerJSON(http.StatusOK, &api.ReleaseTrial{Steps: trials, Groups: groups})
 }
 
 // trySteps returns the results up to the first step that is refused, or that finishes after the deadline.

@@ -59,6 +59,7 @@ func (p *Plan) perform(ctx context.Context, s *Step, before func(*Step, bool) er
 
 	unseen := replanned.hasFindings() && (s.Provisional || !s.hasFindings())
 	replanned.Rows = s.Rows
+	replanned.Work = s.Work
 	*s = *replanned
 	if err := before(s, unseen); err != nil {
 		return err

@@ -13,9 +13,7 @@ import (
 	"cairn/client"
 	"cairn/client/api"
 	"cairn/cmd/cairn/definitions"
-	"cairn/cmd/cairn/words"
 	"cairn/feature/process"
-	"cairn/feature/work/dispatch"
 	"cairn/fsm/group"
 	"cairn/internal/jsonparts"
 )
@@ -186,49 +184,4 @@ func inheritedSettings(d *definitions.Group, old *group.Definition) ([]jsonparts
 		isDefault := func(p jsonparts.Part) bool { return p.Name == setting.Name && bytes.Equal(p.Value, setting.Value) }
 		return slices.Contains(d.Fields, setting.Name) || slices.ContainsFunc(defaults, isDefault)
 	}), errors.Join(err, defaultsErr)
-}
-
-// recheckAbandoned repeats the count of the simulation just before a group changes, because a long build may lie in between.
-func (p *planner) recheckAbandoned(ctx context.Context, s *Step) error {
-	if p.simulates || s.Action != Change {
-		return nil
-	}
-	result, err := p.c.TryRelease(ctx, api.Release{Steps: []api.ReleaseStep{s.request}})
-	for _, trial := range result.Steps {
-		p.noteAbandoned(s, trial.Abandoned)
-	}
-	return err
-}
-
-// noteAbandoned reports the waiting events that a narrower group would never deliver.
-func (t *target) noteAbandoned(s *Step, events int) {
-	if events > 0 {
-		t.requireConsent(s, abandonedText(events), t.edition > 0)
-	}
-}
-
-// NarrowingWarnings describes the waiting events that a group would lose if it were redefined outside of a release.
-func NarrowingWarnings(ctx context.Context, c *client.Client, current *client.Group, next client.GroupDefinition) (warnings []string) {
-	body, err := json.Marshal(next)
-	if err != nil || bytes.Equal(current.Match, next.Match) && next.History == nil {
-		return nil // storing the definition reports the error
-	}
-	result, err := c.TryRelease(ctx, api.Release{Steps: []api.ReleaseStep{{Kind: "group", Name: current.Name, Definition: body}}})
-	if err != nil {
-		return []string{fmt.Sprintf("it abandons any waiting events that the group no longer matches, and they could not be counted: %v", err)}
-	}
-	for _, trial := range result.Steps {
-		if trial.Abandoned > 0 {
-			warnings = append(warnings, abandonedText(trial.Abandoned))
-		}
-	}
-	return warnings
-}
-
-func abandonedText(events int) string {
-	count := words.Counted(events, "waiting event")
-	if events >= dispatch.MaxCounted {
-		count = "at least " + count
-	}
-	return "it abandons " + count + " that the group no longer matches"
 }

@@ -31,6 +31,7 @@ func inventory(ctx context.Context, c *client.Client) (all []*Step, err error) {
 		} else {
 			add("group", g.Name)
 		}
+		all[len(all)-1].backlog = g.Waiting + g.UnderWay + g.Parked
 	}
 	projections, err := c.Projections(ctx)
 	for _, p := range projections {

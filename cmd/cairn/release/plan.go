@@ -46,7 +46,8 @@ type Step struct {
 	Reason  string            `json:"reason,omitzero"`  // why the step is refused
 	Notes   []string          `json:"notes,omitempty"`
 
-	Rows *api.RowComparison `json:"rows,omitzero"` // set by Plan.Compare
+	Rows *api.RowComparison   `json:"rows,omitzero"` // set by Plan.Compare
+	Work *api.GroupComparison `json:"work,omitzero"` // set if the workers would act on other existing events
 
 	// The trials are set only if they found problems.
 	Trial       *client.Trial       `json:"trial,omitzero"`
@@ -57,6 +58,7 @@ type Step struct {
 
 	request     api.ReleaseStep         // the step as a node simulates it
 	sample      *api.Attempt            // the trial of a projection, if it covered only the oldest events
+	backlog     int                     // the unacknowledged events of an unmanaged group
 	converts    bool                    // the step adds a schema with an upcast
 	ofProcess   bool                    // the step adjusts a group that an earlier step creates
 	isImplied   bool                    // see impliedGroups
@@ -182,10 +184,11 @@ type Plan struct {
 	Steps []*Step
 
 	target
-	hasProjections bool   // the cluster had projections when the plan was made
-	atomic         bool   // the schemas and projections are submitted as one release
-	simulated      bool   // a node can simulate the steps
-	planned        uint64 // the position up to which Compare has covered all rows, or 0
+	hasProjections bool                  // the cluster had projections when the plan was made
+	atomic         bool                  // the schemas and projections are submitted as one release
+	simulated      bool                  // a node can simulate the steps
+	planned        uint64                // the position up to which Compare has covered all rows, or 0
+	work           []api.GroupComparison // the effects on workers that the simulation has found
 }
 
 // NewPlan compares set with a cluster of the given cluster version.
@@ -212,6 +215,7 @@ func NewPlan(ctx context.Context, c *client.Client, version uint32, set *definit
 	others := unmanaged(existing, plan.Steps)
 	noteLaterSchemas(others, latestVersions(set))
 	plan.Steps = append(plan.Steps, others...)
+	plan.recordWork()
 	return plan, nil
 }
 

@@ -29,6 +29,9 @@ func planProcess(d definitions.Process) planFunc {
 		if err := p.processGroup(ctx, s, &d); err != nil {
 			return err
 		}
+		if err := p.recheckAbandoned(ctx, s); err != nil || s.Action == Refused {
+			return err
+		}
 
 		list, err := p.c.Projection(ctx, d.Name)
 		switch {

@@ -14,14 +14,15 @@ func (p *Plan) simulate(ctx context.Context) error {
 	if len(steps) == 0 || p.Err() != nil {
 		return nil
 	}
-	result, err := p.c.TryRelease(ctx, p.request(steps))
+	release := p.request(steps)
+	result, err := p.c.TryRelease(ctx, release)
 	if err != nil {
 		return fmt.Errorf("simulate the release: %w", err)
 	}
+	p.work = groupsOf(&result, release.Steps)
 	for i, s := range steps {
 		if i < len(result.Steps) {
 			s.record(&result.Steps[i])
-			p.noteAbandoned(s, result.Steps[i].Abandoned)
 			isLaterSchema := s.Kind == "schema" && i > 0
 			if p.atomic && isLaterSchema && s.Action == Refused {
 				s.Reason = "this or an earlier schema of the release has a fault: " + s.Reason

@@ -120,7 +120,7 @@ func defineGroup(ctx context.Context, c *client.Client, name string, d client.Gr
 	d.Lease = cmp.Or(d.Lease, current.Lease)
 	d.OnFailure = cmp.Or(d.OnFailure, current.OnFailure)
 	d.Attempts = cmp.Or(d.Attempts, current.Attempts)
-	warnings := release.NarrowingWarnings(ctx, c, &current, d)
+	warnings := release.RedefinitionWarnings(ctx, c, &current, d)
 	g, err := c.DefineGroup(ctx, name, d)
 	g.Warnings = append(g.Warnings, warnings...)
 	return g, err

@@ -35,7 +35,7 @@ func TestAbandoned_EveryState(t *testing.T) {
 				w.apply(appended(one("k-1")))
 				reach(w)
 				for name, want := range map[string]int{"same": 0, "narrower": 1} {
-					got, err := dispatch.Abandoned(t.Context(), w.m, w.group(), w.m.Groups().Find(name))
+					got, err := dispatch.Abandoned(t.Context(), w.m, dispatch.SelectionOf(w.m, w.group()), dispatch.SelectionOf(w.m, w.m.Groups().Find(name)))
 					if err != nil || got != want {
 						t.Errorf("definition %s abandons %d events, %v, want %d", name, got, err, want)
 					}
