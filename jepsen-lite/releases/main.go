@@ -1,6 +1,7 @@
-// Command releases checks that releases, rolling deployments and rollbacks never change a business result, and that
-// ordinary releases are accepted. Seeded scenarios compare every result with an undisturbed cluster or with a model. They
-// use real binaries, and only the calls that users make. See the section "Releases" in ../README.md.
+// Command releases checks that releases, rolling deployments and rollbacks never change a business result, that ordinary releases
+// are accepted, and that every effect of a release is planned or refused. Seeded scenarios compare every result with an
+// undisturbed cluster or with a model. They use real binaries, and only the calls that users make.
+// See the section "Releases" in ../README.md.
 package main
 
 import (
@@ -69,7 +70,7 @@ func parse(args []string, stderr io.Writer) (*settings, error) {
 		changes:       bank.Changes,
 		kinds:         weightedKinds,
 		interruptions: interruptions,
-		scenarios:     []string{scenarioSchemas, scenarioRollbacks, scenarioWorkflows},
+		scenarios:     []string{scenarioSchemas, scenarioRollbacks, scenarioWorkflows, scenarioEffects},
 		edits:         shop.Edits,
 		routes:        routes,
 		editions:      []string{edition2027, noEdition},

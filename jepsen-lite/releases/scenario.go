@@ -20,6 +20,7 @@ const (
 	scenarioSchemas   = "schemas"
 	scenarioRollbacks = "rollbacks"
 	scenarioWorkflows = "workflows"
+	scenarioEffects   = "effects"
 )
 
 // addSeed adds the selected scenarios for one seed.
@@ -35,6 +36,9 @@ func (b *batch) addSeed(seed int) {
 	}
 	if b.runs(scenarioWorkflows) {
 		b.modelled = append(b.modelled, newWorkflows(b, seed))
+	}
+	if b.runs(scenarioEffects) {
+		b.modelled = append(b.modelled, &effects{journal: b.newJournal("plan", seed, 6)})
 	}
 	if b.largeLog && seed == b.seed {
 		b.modelled = append(b.modelled, largeLog{b.newJournal("large", seed, 5)})
