@@ -71,7 +71,7 @@ func appendChanges(list []Change, path string, old, new jsontext.Value) ([]Chang
 
 // pointerToken escapes a name for a JSON pointer.
 func pointerToken(name string) string {
-	return strings.NewReplacer("~", "~0", "/", "~1").Replace(name)
+	return strings.ReplaceAll(strings.ReplaceAll(name, "~", "~0"), "/", "~1")
 }
 
 // Text returns changes as one line.
