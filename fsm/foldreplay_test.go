@@ -418,7 +418,7 @@ func TestDryRun_MatchesBuild(t *testing.T) {
 		m, l := anyReplayHistory(t, rng, true)
 		for _, name := range m.Catalog().Names() {
 			edited := bytes.ReplaceAll(m.Catalog().Newest(name).Definition().Canonical(), []byte("state.n + 1"), []byte("state.n + 2"))
-			attempt, err := new(trial.Samples).Begin(t.Context(), m.Machine, edited, 0, m.Position(), true)
+			attempt, err := trial.Begin(t.Context(), m.Machine, edited, 0, m.Position(), true)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -469,7 +469,7 @@ func TestDryRun_PassesExpiredStreams(t *testing.T) {
 	for i := range 9 {
 		Deleted(t, l, m, removal.DeleteTarget{Stream: fmt.Sprint("a-", i)})
 	}
-	attempt, err := new(trial.Samples).Begin(t.Context(), m.Machine, m.Catalog().Newest("merged").Definition().Canonical(), 0, m.Position(), true)
+	attempt, err := trial.Begin(t.Context(), m.Machine, m.Catalog().Newest("merged").Definition().Canonical(), 0, m.Position(), true)
 	if err == nil {
 		_, err = attempt.Fold(t.Context(), time.Hour)
 	}

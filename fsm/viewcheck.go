@@ -1,7 +1,9 @@
 package fsm
 
 import (
+	"cmp"
 	"context"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -36,6 +38,7 @@ func (v *View) CheckEach(ctx context.Context, filter event.Filter, after uint64,
 	}
 	defer candidates.Close()
 	c := &checkRun{check: check, throttle: v.core.folds.newThrottle(after), candidates: candidates, taken: after}
+	c.left = cmp.Or(v.maxChecks, math.MaxInt)
 	c.through.Store(v.position)
 
 	var workers sync.WaitGroup
@@ -49,6 +52,10 @@ func (v *View) CheckEach(ctx context.Context, filter event.Filter, after uint64,
 	workers.Wait()
 	return c.through.Load(), c.err
 }
+
+// LimitChecks makes each CheckEach of v read at most this many events. If there are more, it returns context.DeadlineExceeded,
+// as it does when its time runs out.
+func (v *View) LimitChecks(events int) { v.maxChecks = events }
 
 // sibling returns an equal view for another goroutine. It must be closed before v.
 func (v *View) sibling() *View {
@@ -68,6 +75,7 @@ type checkRun struct {
 	mu          sync.Mutex    // guards the following fields, but through may be read without it
 	candidates  *Cursor       // only supplies positions
 	taken       uint64        // the last position that it has supplied
+	left        int           // the number of positions that may still be taken
 	isExhausted bool          // it has no more positions
 	through     atomic.Uint64 // the position before the event of err; workers skip all later events
 	err         error
@@ -80,10 +88,18 @@ func (c *checkRun) take(size int) (batch []uint64) {
 	for len(batch) < size && !c.isExhausted && c.err == nil {
 		position, ok := c.candidates.position()
 		c.isExhausted = !ok
-		if ok {
+		var err error
+		switch {
+		case !ok:
+			err = c.candidates.Err()
+		case c.left == 0:
+			err = context.DeadlineExceeded
+		default:
 			batch = append(batch, position)
 			c.taken = position
-		} else if err := c.candidates.Err(); err != nil {
+			c.left--
+		}
+		if err != nil {
 			c.through.Store(c.taken)
 			c.err = err
 		}

@@ -147,3 +147,18 @@ func TestCheckEach_ResumesAfterDeadline(t *testing.T) {
 		}
 	})
 }
+
+func TestCheckEach_LimitsEvents(t *testing.T) {
+	withPayments(t, func(t *testing.T, v *fsm.View, paid []uint64) {
+		const limit = 100
+		v.LimitChecks(limit)
+		var checked atomic.Int64
+		through, err := v.CheckEach(t.Context(), paidEvents, 0, func(*fsm.View, *event.Event) error {
+			checked.Add(1)
+			return nil
+		})
+		if checked.Load() != limit || through != paid[limit-1] || !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("checked %d events up to position %d, %v; want %d up to position %d, and an exceeded deadline", checked.Load(), through, err, limit, paid[limit-1])
+		}
+	})
+}

@@ -63,7 +63,7 @@ func (s *Service) tryProjection(x *request.Exchange) error {
 	}
 	name := trial.NameOf(definition)
 	mayRead := rows.MayRead(s.Reads.Catalog(), x.Caller, name)
-	attempt, err := s.DryRuns.Begin(x.Request.Context(), s.Reads, definition, after.N, at, mayRead && x.Caller.MayDefine(name))
+	attempt, err := trial.Begin(x.Request.Context(), s.Reads, definition, after.N, at, mayRead && x.Caller.MayDefine(name))
 	if err != nil {
 		return err
 	}
@@ -100,9 +100,9 @@ func (s *Service) answerAttempt(x *request.Exchange, a *trial.Attempt, tried *tr
 
 // foldAttempt advances a dry run for about the given duration, sharing CPU time with other large reads.
 func (s *Service) foldAttempt(ctx context.Context, a *trial.Attempt, duration time.Duration) error {
-	deadline := a.Now().Add(duration)
+	deadline := time.Now().Add(duration)
 	for more := true; more; {
-		left := deadline.Sub(a.Now())
+		left := time.Until(deadline)
 		if left <= 0 {
 			return nil
 		}
@@ -135,7 +135,7 @@ func (s *Service) tryDefinition(ctx context.Context, x *request.Exchange, name s
 	if err := s.AwaitCurrent(ctx); err != nil {
 		return none, err
 	}
-	dryRun, err := s.DryRuns.Definition(ctx, s.Reads, name, body)
+	dryRun, err := trial.Definition(ctx, s.Reads, name, body)
 	if err != nil {
 		return api.StepTrial{Warnings: dryRun.Warnings}, err
 	}

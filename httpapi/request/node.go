@@ -18,7 +18,6 @@ import (
 	"cairn/cluster"
 	"cairn/event"
 	"cairn/feature/rows"
-	"cairn/feature/rows/trial"
 	"cairn/feature/usage"
 	"cairn/fsm"
 	"cairn/fsm/access"
@@ -76,10 +75,9 @@ type Signer interface {
 
 // Options configures a Node. The first group of fields is required.
 type Options struct {
-	NodeID  string         // sent in the Cairn-Node response header
-	Reads   fsm.Reader     // the state machine that serves all reads
-	Rows    *rows.Reader   // reads projection rows from the same state machine
-	DryRuns *trial.Samples // nil = the node starts with none
+	NodeID  string       // sent in the Cairn-Node response header
+	Reads   fsm.Reader   // the state machine that serves all reads
+	Rows    *rows.Reader // reads projection rows from the same state machine
 	Cluster Cluster
 	// Operator returns the verifier for operator tokens, which are signed with the cluster secret.
 	Operator func() (*access.Operator, error)
@@ -128,7 +126,6 @@ func (o *Options) Validate() error {
 }
 
 func (o *Options) setDefaults() {
-	o.DryRuns = cmp.Or(o.DryRuns, new(trial.Samples))
 	o.LeaderlessTokens = cmp.Or(o.LeaderlessTokens, time.Minute)
 	o.BodyTimeout = cmp.Or(o.BodyTimeout, 30*time.Second)
 	o.StallTimeout = cmp.Or(o.StallTimeout, 30*time.Second)

@@ -24,8 +24,6 @@ type Attempt struct {
 	at      uint64
 	Through uint64 // last position processed
 	midway  bool   // the range starts mid-log, so rows may lack earlier events
-	key     sampleKey
-	spent   time.Duration // in Fold, without its rests
 }
 
 // NameOf returns the name in a definition, or a default if it has no valid one.
@@ -40,7 +38,7 @@ func NameOf(body []byte) string {
 // Begin starts an Attempt over the positions in (after, at]. It returns a *projection.Error if the definition is
 // invalid. If seesDeleted is true, the rows include the deleted events that a build would keep. Rules can reveal their retained
 // fields, so that is only for a caller who could also define and read the projection.
-func (s *Samples) Begin(ctx context.Context, m fsm.Reader, body []byte, after, at uint64, seesDeleted bool) (*Attempt, error) {
+func Begin(ctx context.Context, m fsm.Reader, body []byte, after, at uint64, seesDeleted bool) (*Attempt, error) {
 	catalog := m.Catalog()
 	definition, err := catalog.Parse(NameOf(body), body)
 	if err != nil {
@@ -54,20 +52,15 @@ func (s *Samples) Begin(ctx context.Context, m fsm.Reader, body []byte, after, a
 	a.Guarding = g.Guarding()
 	a.Result.Examples = tryExamples(m, catalog, g)
 	a.seesDeleted = seesDeleted
-	a.samples = s
-	a.budget = definitionBudget(m)
 	if err := a.inherit(ctx, m); err != nil {
 		return nil, err
 	}
-	v := m.View(at)
-	defer v.Close()
-	a.key = a.sampleKey(v)
 	return a, nil
 }
 
 // Check runs the dry run that defining the projection would run, which also covers the newest events.
 func (a *Attempt) Check(ctx context.Context) (Result, error) {
-	return a.samples.tryDefinition(ctx, a.m, a.gen.Name, a.body, a.seesDeleted, a.budget)
+	return tryDefinition(ctx, a.m, a.gen.Name, a.body, a.seesDeleted)
 }
 
 // Warnings returns the likely mistakes in the definition, and the number of rejected events if GuardRefusals omits some.
@@ -90,18 +83,9 @@ func (a *Attempt) Warnings() []string {
 func (a *Attempt) Fold(ctx context.Context, most time.Duration) (more bool, err error) {
 	v := a.m.View(a.at)
 	defer v.Close()
-	begun := a.Now()
 	a.Through, err = a.fold(ctx, v, a.Through, a.midway, most)
-	a.spent += a.Now().Sub(begun)
-	isSample := !a.midway && !a.Complete() && a.spent >= trialTime*9/10 // the caller's timeout includes the pauses between calls
-	if err == nil && isSample {
-		a.samples.remember(a.key, a.trial, a.Through)
-	}
 	return a.Through < a.at && !a.full(), err
 }
-
-// Now returns the time on a clock that stops while Fold rests for appends. Callers measure their time limit with it.
-func (a *Attempt) Now() time.Time { return a.budget.now() }
 
 // Complete reports whether the entire range has been processed.
 func (a *Attempt) Complete() bool { return a.Through >= a.at }

@@ -13,7 +13,7 @@ func TestAttempt_CountsUnlistedRefusals(t *testing.T) {
 			m.append(amount("a-1", "Withdrawn", "1"))
 		}
 		_, head := m.Applied()
-		a, err := new(Samples).Begin(t.Context(), m.Machine, []byte(accountDefinition), 0, head, true)
+		a, err := Begin(t.Context(), m.Machine, []byte(accountDefinition), 0, head, true)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -21,13 +21,16 @@ type Hazard struct {
 }
 
 // findHazards compares catalog c with next, which has more schemas. tried holds the dry runs of the affected projections.
-// Each search has a time limit.
+// Each search has a time limit. The leader repeats those of a release over the whole log, so they only take a sample.
 func findHazards(ctx context.Context, m fsm.Reader, c, next *projection.Catalog, tried map[string]Result) (all []Hazard, err error) {
 	if m.ClusterVersion() < event.ClusterVersionReleases {
 		return nil, nil
 	}
 	v := m.View(0)
 	defer v.Close()
+	if next.Staged() != nil {
+		v.LimitChecks(trialOldest)
+	}
 
 	searches := []func(context.Context) ([]Hazard, error){
 		func(ctx context.Context) ([]Hazard, error) { return unconvertedInRows(ctx, m, v, c, next) },

@@ -3,7 +3,6 @@ package trial
 import (
 	"errors"
 	"slices"
-	"time"
 
 	"cairn/event"
 	"cairn/feature/rows"
@@ -24,20 +23,17 @@ type Sandbox struct {
 	groups   *group.Registry
 	pending  *projection.Pending // see Pending
 	position uint64              // position of the last simulated event
-	created  time.Time
 }
 
 // NewSandbox returns a Sandbox with the definitions of m, as they will be once all are active.
 func NewSandbox(m fsm.Reader) (*Sandbox, error) {
-	s := &Sandbox{Reader: m, catalog: m.Catalog(), groups: m.Groups(), position: simulated, created: time.Now()}
+	s := &Sandbox{Reader: m, catalog: m.Catalog(), groups: m.Groups(), position: simulated}
 	s.pending, _, _ = s.catalog.Pending()
 	return s, s.activate()
 }
 
 // Pending returns the schema or release that the Sandbox treats as active although it is not, or nil.
 func (s *Sandbox) Pending() *projection.Pending { return s.pending }
-
-func (s *Sandbox) age() time.Duration { return time.Since(s.created) }
 
 // Catalog returns the simulated schemas and projections.
 func (s *Sandbox) Catalog() *projection.Catalog { return s.catalog }

@@ -80,7 +80,7 @@ func TestPreviewSchema_TriesExamplesOnProjections(t *testing.T) {
 		`{"when":{"*":"{'n': event.data.amount}"}}`:                                                                                  1,
 		`{"match":{"category":"shop"},"when":{"*":"{'n': event.data.amount}"}}`:                                                      0, // this category has no payments
 	} {
-		if tried, err := new(Samples).Definition(t.Context(), m.Machine, "paid", []byte(definition)); err != nil || len(tried.Examples) != want {
+		if tried, err := Definition(t.Context(), m.Machine, "paid", []byte(definition)); err != nil || len(tried.Examples) != want {
 			t.Errorf("%s: %+v, %v", definition, tried, err)
 		}
 	}

@@ -23,9 +23,11 @@ import (
 
 // A definition is tested with existing events before it is proposed. It is tested with the oldest
 // events, in the order in which it will fold them, and with the newest, which are most similar to
-// future events.
+// future events. Both samples have a fixed size, so that the findings do not depend on the speed of the
+// machine. The build and the leader's checks cover all other events.
 const (
-	trialTime   = 500 * time.Millisecond // time limit for each end of the log
+	trialTime   = 500 * time.Millisecond // time limit for each end of the log, which only expensive rules reach
+	trialOldest = 5_000                  // number of oldest events
 	trialNewest = 1_000                  // number of newest events
 	trialBytes  = 32 << 20               // memory limit for rows
 	trialStops  = 1_000                  // maximum number of failed rows reported
@@ -72,8 +74,9 @@ type trial struct {
 	failed    uint64                 // position of the last event counted in Result.Failed
 	refusals  int                    // number of events that guards would reject, including those dropped from Result.Refused
 
-	budget  *budget
-	samples *Samples // nil in the dry run of a schema
+	budget    *budget
+	events    int // number of events that the current sample has read
+	maxEvents int // size of a sample; 0 if only time and memory limit it
 	deletedEvents
 
 	opened    []*trialRow // the rows of the current event; this and the following fields are reused
@@ -90,24 +93,29 @@ func newTrial(c *projection.Catalog, g *projection.Generation) *trial {
 func (t *trial) forget() {
 	t.rows = map[string]*trialRow{}
 	t.bytes = 0
+	t.events = 0
 	if t.now != nil {
 		t.now.forget()
 	}
 }
 
-// full reports whether the rows take too much memory.
-func (t *trial) full() bool { return t.bytes > trialBytes || t.now != nil && t.now.full() }
+// full reports whether the sample has all of its events, or the rows take too much memory.
+func (t *trial) full() bool {
+	hasAllEvents := t.maxEvents > 0 && t.events >= t.maxEvents
+	return hasAllEvents || t.bytes > trialBytes || t.now != nil && t.now.full()
+}
 
 // try runs a dry run over the oldest and newest events. Its generation and catalog need not be active or in the log.
 func try(ctx context.Context, m fsm.Reader, t *trial) (Result, error) {
 	v := m.View(0)
 	defer v.Close()
+	t.maxEvents = trialOldest
 	leftBefore := t.budget.left
-	reached, err := t.foldOldest(ctx, v)
+	reached, err := t.foldSample(ctx, v, 0, false /* past */)
 	if t.sawDeleted {
 		t.budget.refund(leftBefore - t.budget.left)
 	}
-	if err == nil && reached < v.Position() && t.sawDeleted { // deleted events must not use up the time for the others
+	if err == nil && reached < v.Position() && t.sawDeleted { // deleted events must not displace the others
 		t.forget()
 		reached, err = t.foldSample(ctx, v, reached, true /* past */)
 	}
@@ -115,7 +123,7 @@ func try(ctx context.Context, m fsm.Reader, t *trial) (Result, error) {
 		return t.Result, err
 	}
 
-	// The time or memory ran out, so skip ahead to the newest events.
+	// The log is longer than the sample, so skip ahead to the newest events.
 	from, err := t.findNewest(ctx, v, reached)
 	if err != nil {
 		return t.Result, err
@@ -127,7 +135,7 @@ func try(ctx context.Context, m fsm.Reader, t *trial) (Result, error) {
 
 // findNewest returns the position of the first of the trialNewest newest events after a position.
 func (t *trial) findNewest(ctx context.Context, v *fsm.View, after uint64) (from uint64, err error) {
-	defer t.budget.spendSince(t.budget.now())
+	defer t.budget.spendSince(time.Now())
 	ctx, cancel := context.WithTimeout(ctx, t.budget.left)
 	defer cancel()
 	newest := 0
@@ -143,27 +151,14 @@ func (t *trial) findNewest(ctx context.Context, v *fsm.View, after uint64) (from
 	return from, err
 }
 
-// foldOldest tests the oldest events, unless t.samples has their result.
-func (t *trial) foldOldest(ctx context.Context, v *fsm.View) (reached uint64, err error) {
-	key := t.sampleKey(v)
-	if reached, ok := t.samples.recall(key, t); ok {
-		return reached, nil
-	}
-	reached, err = t.foldSample(ctx, v, 0, false /* past */)
-	if err == nil && ctx.Err() == nil && reached < v.Position() {
-		t.samples.remember(key, t, reached)
-	}
-	return reached, err
-}
-
-// foldSample calls fold until it has worked for trialTime, or has used up the budget.
+// foldSample calls fold until the sample is full, trialTime has passed, or the budget is used up.
 func (t *trial) foldSample(ctx context.Context, v *fsm.View, after uint64, past bool) (reached uint64, err error) {
-	begun := t.budget.now()
+	begun := time.Now()
 	defer t.budget.spendSince(begun)
 	end := begun.Add(min(trialTime, t.budget.left))
 	for {
-		after, err = t.fold(ctx, v, after, past, end.Sub(t.budget.now()))
-		hasTime := ctx.Err() == nil && t.budget.now().Before(end)
+		after, err = t.fold(ctx, v, after, past, time.Until(end))
+		hasTime := ctx.Err() == nil && time.Now().Before(end)
 		canContinue := err == nil && after < v.Position() && !t.full()
 		if !hasTime || !canContinue {
 			return after, err
@@ -208,7 +203,6 @@ func (t *trial) scan(ctx context.Context, after uint64, past, withDeleted bool) 
 
 	reached = after
 	stopped := false
-	t.budget.resume()
 	err = v.Sample(ctx, fsm.Selection{Filter: t.gen.Filter(), After: after}, func(e *event.Event) (bool, error) {
 		stopped = t.full() || withDeleted && t.hasGivenUp()
 		if stopped {
@@ -217,7 +211,7 @@ func (t *trial) scan(ctx context.Context, after uint64, past, withDeleted bool) 
 		startsRow := t.gen.ByStream() && e.Version == 1
 		err := t.takeStored(e, past && !startsRow)
 		reached = e.Position
-		t.budget.pace()
+		t.events++
 		return true, err
 	})
 	if stopped || err != nil && errors.Is(err, ctx.Err()) {
@@ -375,11 +369,11 @@ func (t *trial) fail(key string, e *event.Event, why error) {
 
 // Definition tests a definition with existing events. It does nothing if the projection already
 // has this definition. If the definition is not valid, the error is a *projection.Error.
-func (s *Samples) Definition(ctx context.Context, m fsm.Reader, name string, body []byte) (Result, error) {
-	return s.tryDefinition(ctx, m, name, body, true /* seesDeleted */, definitionBudget(m))
+func Definition(ctx context.Context, m fsm.Reader, name string, body []byte) (Result, error) {
+	return tryDefinition(ctx, m, name, body, true /* seesDeleted */)
 }
 
-func (s *Samples) tryDefinition(ctx context.Context, m fsm.Reader, name string, body []byte, seesDeleted bool, b *budget) (Result, error) {
+func tryDefinition(ctx context.Context, m fsm.Reader, name string, body []byte, seesDeleted bool) (Result, error) {
 	catalog := m.Catalog()
 	definition, err := catalog.Parse(name, body)
 	if err != nil || catalog.Defines(definition) {
@@ -394,8 +388,6 @@ func (s *Samples) tryDefinition(ctx context.Context, m fsm.Reader, name string, 
 		return Result{}, err
 	}
 	run := newTrial(catalog, g)
-	run.samples = s
-	run.budget = b
 	run.seesDeleted = seesDeleted
 	if err := run.inherit(ctx, m); err != nil {
 		return Result{}, err

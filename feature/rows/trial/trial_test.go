@@ -44,7 +44,7 @@ func TestTryDefinition(t *testing.T) {
 		{"no event for it", `{"match":{"category":"c"},"when":{"*":"event.data.none"}}`, 0, 0, ""},
 		{"no rule for the events", `{"match":{"category":"a"},"when":{"Another":"event.data.none"}}`, 0, 0, ""},
 	} {
-		got, err := new(Samples).Definition(t.Context(), m.Machine, "account", []byte(test.definition))
+		got, err := Definition(t.Context(), m.Machine, "account", []byte(test.definition))
 		first := ""
 		if len(got.Stops) > 0 {
 			path, _, _ := strings.Cut(got.Stops[0].Reason, ":")
@@ -55,10 +55,10 @@ func TestTryDefinition(t *testing.T) {
 		}
 	}
 	m.define("account", accountDefinition)
-	if got, err := new(Samples).Definition(t.Context(), m.Machine, "account", []byte(accountDefinition)); err != nil || got.Tried != 0 {
+	if got, err := Definition(t.Context(), m.Machine, "account", []byte(accountDefinition)); err != nil || got.Tried != 0 {
 		t.Errorf("what is defined already: %+v, %v", got, err)
 	}
-	if _, err := new(Samples).Definition(t.Context(), m.Machine, "account", []byte(`{"key":"("}`)); !errors.As(err, new(*projection.Error)) {
+	if _, err := Definition(t.Context(), m.Machine, "account", []byte(`{"key":"("}`)); !errors.As(err, new(*projection.Error)) {
 		t.Errorf("what can't be a definition: %v", err)
 	}
 }
@@ -140,16 +140,16 @@ func TestTryDefinition_KeepsRulesOfTheOldName(t *testing.T) {
 	m.register("Withdrawn", 1, `{"schema":{}}`)
 	m.register("Withdrawn", 2, `{"schema":{},"upcast":"data","renamed":"Taken","examples":[{"old":{},"new":{}}]}`)
 	new := strings.ReplaceAll(accountDefinition, "Withdrawn", "Taken")
-	_, err := (&Samples{}).Definition(t.Context(), m.Machine, "account", []byte(new))
+	_, err := Definition(t.Context(), m.Machine, "account", []byte(new))
 	if err == nil || !strings.Contains(err.Error(), "position 3") {
 		t.Errorf("rules for the new name alone: %v", err)
 	}
-	if _, err := (&Samples{}).Definition(t.Context(), m.Machine, "account", []byte(strings.Replace(new, `"category":"a"`, `"category":"b"`, 1))); err != nil {
+	if _, err := Definition(t.Context(), m.Machine, "account", []byte(strings.Replace(new, `"category":"a"`, `"category":"b"`, 1))); err != nil {
 		t.Errorf("where there are no such events: %v", err)
 	}
 	both := strings.NewReplacer(`"Withdrawn":"`, `"Taken":"{'balance': state.balance - event.data.amount}","Withdrawn":"`,
 		`"Withdrawn":[`, `"Taken":[{"rule":"state.balance >= event.data.amount"}],"Withdrawn":[`).Replace(accountDefinition)
-	if _, err := (&Samples{}).Definition(t.Context(), m.Machine, "account", []byte(both)); err != nil {
+	if _, err := Definition(t.Context(), m.Machine, "account", []byte(both)); err != nil {
 		t.Errorf("rules for both: %v", err)
 	}
 }
@@ -181,7 +181,7 @@ func TestDefinition_ReportsEventWithoutKey(t *testing.T) {
 			if test.schema != "" {
 				m.register(test.typ, 1, test.schema)
 			}
-			if tried, err := new(Samples).Definition(t.Context(), m.Machine, "account", []byte(test.definition)); err != nil || (tried.Lost != nil) != test.lost {
+			if tried, err := Definition(t.Context(), m.Machine, "account", []byte(test.definition)); err != nil || (tried.Lost != nil) != test.lost {
 				t.Errorf("%+v, %v", tried, err)
 			}
 		})
@@ -195,7 +195,7 @@ func TestDefinition_RequiresClusterVersion(t *testing.T) {
 		`{"parts":{"*":"event.data.lines"}}`:                                   event.ClusterVersionParts,
 	} {
 		for version, ok := range map[uint32]bool{needed - 1: false, needed: true} {
-			if _, err := new(Samples).Definition(t.Context(), newNodeAt(t, version).Machine, "purse", []byte(definition)); (err == nil) != ok {
+			if _, err := Definition(t.Context(), newNodeAt(t, version).Machine, "purse", []byte(definition)); (err == nil) != ok {
 				t.Errorf("%s, version %d: %v", definition, version, err)
 			}
 		}
