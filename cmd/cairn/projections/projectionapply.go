@@ -40,14 +40,15 @@ func newProjectionApply(a *cli.App) *cobra.Command {
 Unchanged definitions are left alone. A changed definition is built as a new generation, and
 the old generation stays live until the new one is ready.
 
-New and changed definitions are tested against existing events, and failures are shown. If
+New and changed definitions are tested against a sample of the events, and failures are shown. If
 every event fails, the definition is rejected unless you use --force. A change that would remove
 the effects of deleted events from the rows is rejected unless you use --drop-deleted.
 
 The build covers the whole log. If a changed definition has guards, and stops a row that the
 live one does not, nodes abandon it unless you use --force.
 
-The command waits until all projections are live. Ctrl-C stops waiting; the build continues.`,
+The command waits until all projections are live, and reports their stopped rows. Ctrl-C stops
+waiting; the build continues.`,
 		Example: `  cairn projection apply -f account.yaml
   cairn projection apply -f account.yaml -f cart.json --no-wait
   cairn projection apply -f - < account.yaml`,
@@ -105,6 +106,9 @@ func projectionApply(a *cli.App, cmd *cobra.Command, f *applyFlags) error {
 				return err
 			}
 			d.defined.State = client.StateLive
+		}
+		if d.defined.State == client.StateLive {
+			d.stopped = reportStopped(ctx, a, c, d.Name)
 		}
 		if err := printApplied(a, d); err != nil {
 			return err
@@ -190,7 +194,8 @@ func printApplied(a *cli.App, d *definition) error {
 		State      string       `json:"state"`
 		Changed    bool         `json:"changed"`
 		Trial      client.Trial `json:"trial,omitzero"`
-	}{d.Name, d.defined.Generation, d.defined.State, d.defined.Changed, d.trial},
+		Stopped    *stoppedRows `json:"stopped,omitzero"`
+	}{d.Name, d.defined.Generation, d.defined.State, d.defined.Changed, d.trial, d.stopped},
 		"%s %s: generation %d, %s\n", words.Printable(d.Name), what, d.defined.Generation, d.defined.State)
 }
 
@@ -199,4 +204,5 @@ type definition struct {
 	definitions.Document
 	defined client.Defined
 	trial   client.Trial
+	stopped *stoppedRows
 }
