@@ -52,10 +52,12 @@ func (c *Client) DefineProjectionWith(ctx context.Context, name string, definiti
 	}
 	var form struct {
 		Defined
-		Trial Trial `json:"trial"`
+		Trial    Trial    `json:"trial"`
+		Warnings []string `json:"warnings"`
 	}
 	err = a.decode(&form)
 	form.Changed = a.status == http.StatusAccepted
+	form.Trial.DefinitionWarnings = form.Warnings
 	return form.Defined, form.Trial, err
 }
 

@@ -23,6 +23,8 @@ type Trial struct {
 	Deleted  uint64      `json:"deleted,omitzero" api:"min=1"`    // Upper bound on the number of deleted events that the rows would not reflect.
 
 	DropsDeleted bool `json:"drops_deleted,omitzero"` // The current rows may include deleted events, whose effects the new rows would lose permanently.
+
+	DefinitionWarnings []string `json:"-"` // the likely mistakes that a node has reported with a stored definition
 }
 
 // Attempt is the result of a dry run of a projection definition over existing events.

@@ -155,7 +155,7 @@ func (g *Generation) versionOf(received *event.Event) schema.Version {
 // appliesAlike reports whether the rules of g read the same from a result of Upcast as from one of FromExtract.
 func (g *Generation) appliesAlike(whole, reduced *event.Event) bool {
 	sameRules := g.rulesOf(whole.Type) == g.rulesOf(reduced.Type)
-	sameName := g.nameOf(whole.Type) == g.nameOf(reduced.Type) || len(g.typeReaders(g.rulesOf(whole.Type))) == 0
+	sameName := g.NameOf(whole.Type) == g.NameOf(reduced.Type) || len(g.typeReaders(g.rulesOf(whole.Type))) == 0
 	if reduced.Schema != sufficientExtract || !sameRules || !sameName {
 		return false
 	}

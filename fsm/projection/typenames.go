@@ -96,12 +96,12 @@ func nearestMentioned(types *schema.Registry, names []string, i int, isMentioned
 	return names[i]
 }
 
-// nameOf returns the value of event.type for an event of a type.
-func (p *Projection) nameOf(typ string) string { return cmp.Or(p.shown[typ], p.Listed(typ)) }
+// NameOf returns the value of event.type for an event of a type.
+func (p *Projection) NameOf(typ string) string { return cmp.Or(p.shown[typ], p.Listed(typ)) }
 
 // nameFor sets event.type for p. Projections share an Input, so each must set it.
 func (in *Input) nameFor(p *Projection) {
-	in.members[expr.EventType] = expr.TextOf(p.nameOf(in.event.Type))
+	in.members[expr.EventType] = expr.TextOf(p.NameOf(in.event.Type))
 }
 
 // typeReaders returns the expressions that read event.type for events with the given rules.
@@ -109,9 +109,9 @@ func (p *Projection) typeReaders(r *rules) []*program {
 	return slices.DeleteFunc(p.programs(r), func(expression *program) bool { return !expression.Reads("event", "type") })
 }
 
-// hasTypeGuardsOf reports whether p and other have the same typeGuards. It compiles them only if their guards differ.
+// hasTypeGuardsOf reports whether p and other have the same TypeGuards. It compiles them only if their guards differ.
 func (p *Projection) hasTypeGuardsOf(other *Projection) bool {
-	return slices.Equal(p.def.Guards["*"], other.def.Guards["*"]) || slices.Equal(p.typeGuards(), other.typeGuards())
+	return slices.Equal(p.def.Guards["*"], other.def.Guards["*"]) || slices.Equal(p.TypeGuards(), other.TypeGuards())
 }
 
 // keepsGuardedNames reports whether a guard of next reads event.type, and all expressions that read it are those of live, which
@@ -122,11 +122,11 @@ func (c *Catalog) keepsGuardedNames(live, next *Generation) bool {
 	}
 	readers := func(g *Generation) []*program { return g.typeReaders(g.code().others) }
 	sameSource := func(a, b *program) bool { return a.Source() == b.Source() }
-	return len(next.typeGuards()) > 0 && slices.EqualFunc(readers(next), readers(live), sameSource)
+	return len(next.TypeGuards()) > 0 && slices.EqualFunc(readers(next), readers(live), sameSource)
 }
 
-// typeGuards returns the rules of the guards for all types that read event.type.
-func (p *Projection) typeGuards() (rules []string) {
+// TypeGuards returns the rules of the guards for all types that read event.type.
+func (p *Projection) TypeGuards() (rules []string) {
 	for _, g := range p.code().others.guards {
 		if g.holds.Reads("event", "type") {
 			rules = append(rules, g.Rule)
@@ -149,7 +149,7 @@ func (p *Projection) deadName(types *schema.Registry, since uint32) string {
 		if pin, ok := p.pins[old]; ok {
 			received = pin.Type
 		}
-		shownName := p.nameOf(received)
+		shownName := p.NameOf(received)
 		for _, r := range p.typeReaders(p.rulesOf(received)) {
 			for _, name := range []string{old, current} {
 				if r.mentions(name) && !r.mentions(shownName) {

@@ -79,6 +79,7 @@ func (s *Service) tryProjection(x *request.Exchange) error {
 	attempt.Drops = tried.Drops
 	if !mayRead {
 		tried.RollbackFault, tried.RollbackWarnings = "", nil // they describe the live definition
+		tried.TypeNameWarnings = nil
 	}
 	return s.answerAttempt(x, attempt, &tried, s.nameWarnings(x, name, definition), prefix, limit)
 }
@@ -94,7 +95,7 @@ func (s *Service) answerAttempt(x *request.Exchange, a *trial.Attempt, tried *tr
 		api.Attempt
 	}{rowsOf(rows), api.Attempt{
 		Trial: a.Summary(), More: more, Refusal: refusal, Refusals: a.GuardRefusals(), Through: a.Through, Complete: a.Complete(),
-		Warnings: slices.Concat(a.Warnings(), tried.RollbackWarnings, nameWarnings),
+		Warnings: slices.Concat(a.Warnings(), tried.RollbackWarnings, tried.TypeNameWarnings, nameWarnings),
 	}})
 }
 

@@ -93,8 +93,7 @@ func projectionApply(a *cli.App, cmd *cobra.Command, f *applyFlags) error {
 		}
 		printTrial(a.Stderr, d.Name, &d.trial)
 		now := newestOf(ctx, c, d.Name)
-		a.PrintWarnings(d.Name, now.Warnings)
-		a.PrintWarnings(d.Name, d.nameWarnings(registered))
+		a.PrintWarnings(d.Name, distinct(slices.Concat(now.Warnings, d.nameWarnings(registered), d.trial.DefinitionWarnings)))
 		if d.defined.Changed && before == inDoubles && now.Engine > before {
 			fmt.Fprintf(a.Stderr, "%s: switches from floating-point numbers to decimals; all rows are rebuilt in a new generation\n", words.Printable(d.Name))
 		}
@@ -115,6 +114,16 @@ func projectionApply(a *cli.App, cmd *cobra.Command, f *applyFlags) error {
 		}
 	}
 	return nil
+}
+
+// distinct returns the first occurrence of each text.
+func distinct(texts []string) (firsts []string) {
+	for _, text := range texts {
+		if !slices.Contains(firsts, text) {
+			firsts = append(firsts, text)
+		}
+	}
+	return firsts
 }
 
 // define stores the definition. Older clusters do not ask for consent before they drop deleted events, so it checks that first.

@@ -50,7 +50,7 @@ func (t *Result) Refusal() (path, why string) {
 	case t.Guarding && len(t.Examples) > 0:
 		return "definition", fmt.Sprintf("it has guards and can't fold this example, so it would refuse all such events: %s. "+
 			"With force it is defined anyway", t.Summary().Examples[0])
-	case t.Failed < t.Tried || t.Tried == 0:
+	case t.Failed < t.Tried || t.Failed == t.unfolded:
 		return "", ""
 	case t.KeepsRules && t.Lost == nil: // the same rows have stopped already
 		return "", ""

@@ -55,6 +55,10 @@ type Result struct {
 	// Verdict describes an event that unchanged guards would judge differently because of a schema, or is "".
 	Verdict  string
 	Warnings []string // likely mistakes in a definition
+	// TypeNameWarnings describes the guards for which the name of a renamed type is ambiguous. Warnings includes them.
+	TypeNameWarnings []string
+
+	unfolded int // the part of Failed that a build skips; see failUnfolded
 }
 
 // trial holds the state of one dry run. It is not safe for concurrent use.
@@ -299,8 +303,11 @@ func (t *trial) step(e *event.Event, unknown bool, now []folded) []folded {
 func (t *trial) part(e *event.Event, in *projection.Input, unknown, excused bool) folded {
 	key, ok, err := t.gen.Key(in)
 	if err != nil {
-		if folds, judged := t.gen.Concerns(in.Type()); folds || judged && !t.isDeleted(e) {
+		switch folds, judged := t.gen.Concerns(in.Type()); {
+		case folds:
 			t.fail("", e, err)
+		case judged && !t.isDeleted(e):
+			t.failUnfolded(e, err)
 		}
 	}
 	if !ok {
@@ -347,6 +354,22 @@ func (t *trial) count(e *event.Event) {
 
 // fail records an event for which a rule or a guard fails, and its row.
 func (t *trial) fail(key string, e *event.Event, why error) {
+	if key == "" && t.Lost == nil && t.gen.Guarding() {
+		t.Lost = &api.FailedRow{Position: e.Position, Reason: why.Error()}
+	}
+	t.addFailure(key, e, why)
+}
+
+// failUnfolded records an event without a key whose type has guards, but no rule. Another such event could not be appended, but a
+// build skips the stored one, so it is missing from no row.
+func (t *trial) failUnfolded(e *event.Event, why error) {
+	if t.failed != e.Position {
+		t.unfolded++
+	}
+	t.addFailure("", e, why)
+}
+
+func (t *trial) addFailure(key string, e *event.Event, why error) {
 	t.count(e)
 	if t.failed != e.Position && !t.isDeleted(e) {
 		t.failed = e.Position
@@ -358,9 +381,6 @@ func (t *trial) fail(key string, e *event.Event, why error) {
 			return
 		}
 		row.reported = true
-	}
-	if key == "" && t.Lost == nil && t.gen.Guarding() {
-		t.Lost = &api.FailedRow{Position: e.Position, Reason: why.Error()}
 	}
 	if len(t.Stops) < trialStops {
 		t.Stops = append(t.Stops, api.FailedRow{Key: key, Position: e.Position, Reason: why.Error()})
@@ -404,6 +424,8 @@ func tryDefinition(ctx context.Context, m fsm.Reader, name string, body []byte, 
 	result.KeepsRules = intent.KeepsRules(catalog, definition) && catalog.Newest(name).Engine == g.Engine
 	result.Examples = tryExamples(m, catalog, g)
 	result.Warnings = append(catalog.Warnings(g), run.indexWarnings()...)
+	result.TypeNameWarnings = typeNameWarnings(catalog, g, run.gen)
+	result.Warnings = append(result.Warnings, result.TypeNameWarnings...)
 	if isCompared(catalog, definition) {
 		return result, nil
 	}

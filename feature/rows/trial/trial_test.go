@@ -229,3 +229,17 @@ func TestIndexWarnings_IgnoreRowsWithSkippedEvents(t *testing.T) {
 		}
 	}
 }
+
+// A build skips the events of a type without a rule, so their keys cannot keep it from going live.
+func TestDefinition_AcceptsUnfoldedEventWithoutKey(t *testing.T) {
+	const definition = `{"key":"event.data.owner","when":{"Opened":"{}"},"guards":{"Checked":[{"rule":"true"}]}}`
+	m := newNode(t)
+	opened := amount("a-1", "Opened", `0,"owner":"ann"`)
+	for _, a := range []event.Append{amount("a-1", "Checked", "0"), opened} {
+		m.append(a)
+		got, err := Definition(t.Context(), m.Machine, "account", []byte(definition))
+		if _, refusal := got.Refusal(); err != nil || refusal != "" || got.Failed != 1 {
+			t.Errorf("after %s: got %d failures and the refusal %q, %v; want 1 and none", a.Events[0].Type, got.Failed, refusal, err)
+		}
+	}
+}
