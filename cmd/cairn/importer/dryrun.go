@@ -69,6 +69,7 @@ func (im *importer) try(ctx context.Context, in io.Reader, regular *os.File, std
 	if file.flags.Data == "" {
 		t.ask(ctx)
 	}
+	t.present.examine(ctx)
 	t.summary()
 	if t.c != nil && t.askErr == nil {
 		if err := t.refusal(ctx, regular); err != nil {
@@ -159,15 +160,21 @@ func (t *dryRun) checkCompensated(ctx context.Context, e *event.Event) error {
 	return rejection{fmt.Errorf("it compensates %q, but stream %q would have no event with that id", e.Compensates, e.Stream)}
 }
 
-func (t *dryRun) prepareRehearsal(ctx context.Context, batch []*comparedEvent) error {
+func (t *dryRun) prepareRehearsal(ctx context.Context, batch []*comparedEvent) (err error) {
 	if t.rehearsal == nil {
-		all, err := loadRules(ctx, t.c, t.existing.cluster.ClusterVersion)
-		if err != nil {
+		if t.rehearsal, err = newRehearsal(ctx, &t.existing); err != nil {
 			return err
 		}
-		t.rehearsal = newRehearsal(t.c, *all)
 	}
-	return t.rehearsal.prefetch(ctx, batch)
+	events := make([]event.Event, len(batch))
+	for i, r := range batch {
+		events[i] = r.event
+		events[i].Position, events[i].Version = 0, 0 // an exported line has those of another log
+	}
+	if slices.ContainsFunc(events, func(e event.Event) bool { return e.History }) {
+		t.present.begin(ctx, t.rehearsal, t.effects, t.rehearsal.start)
+	}
+	return t.rehearsal.prefetch(ctx, events)
 }
 
 func (t *dryRun) read(ctx context.Context, stdin bool) error {
@@ -269,6 +276,7 @@ func (t *dryRun) summary() {
 		}
 		t.effects.print(t.flags)
 		t.overtaken.warn(t.flags)
+		t.present.warn(t.flags)
 		if compared.renamed > 0 && t.flags.RemovedAnew {
 			say("%s, because the log has erased or deleted the originals", words.Plural(compared.renamed, "event gets a new id", "events get new ids"))
 		}

@@ -33,6 +33,7 @@ type importer struct {
 	existing   existingEvents // owned by the goroutine that runs appends; only its lookups by ID may be called elsewhere
 	erasures   erasureIndex   // used only before the first append
 	overtaken  overtakenCheck // guarded by mu, except in a dry run
+	present    presentCheck   // owned by the goroutine that handles outcomes
 	alike      alikeNotes
 	effects    *effects       // nil until connected; the goroutine that handles outcomes owns its counts
 	pipeCheck  *workflowCheck // nil unless piped events may reach a workflow; owned by the goroutine that runs parse
@@ -138,6 +139,8 @@ func (im *importer) one(ctx context.Context, in io.Reader, regular *os.File, std
 	file.anew = anew
 	err = im.run(ctx, c, file)
 	im.examineOvertaken(ctx)
+	im.followAppended(ctx)
+	im.present.examine(ctx)
 	return im.end(err)
 }
 

@@ -45,6 +45,7 @@ func (im *importer) handleOutcome(ctx context.Context, out client.LineOutcome) e
 		im.appended++
 		im.effects.add(&line.event)
 		im.overtaken.addNew(line.number, &line.event, out.Result.Version)
+		im.present.addAppended(line.event, &out.Result)
 		if line.newID {
 			im.newIDs++
 			im.lastNewID = line.number
@@ -56,6 +57,9 @@ func (im *importer) handleOutcome(ctx context.Context, out client.LineOutcome) e
 
 	if mustExamine {
 		im.examineOvertaken(ctx)
+	}
+	if im.present.isFull() {
+		im.followAppended(ctx)
 	}
 	if out.Err != nil {
 		im.report(line.number, out.Err)

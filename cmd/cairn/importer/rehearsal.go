@@ -1,38 +1,51 @@
 package importer
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"cairn/client"
 	"cairn/cmd/cairn/cli"
 	"cairn/event"
+	"cairn/fsm/fold"
 	"cairn/fsm/projection"
 )
 
-// rehearsal finds the events that a cluster's schemas and guards would reject. It applies the accepted ones to copies of
-// the current rows, so that a guard sees the earlier lines. It is not safe for concurrent use.
+// rehearsal applies a file's events to copies of a cluster's rows, with the fold that nodes use for an append. It thereby finds the
+// events that the schemas and guards would reject, and how the others change the rows. It is not safe for concurrent use.
 type rehearsal struct {
-	*rules       // only the projections with guards
-	c            *client.Client
-	rows         map[rowName]copiedRow
+	*rules
+	c     *client.Client
+	start uint64 // the log's last position when the rules were read
+	step  fold.Append
+
+	rows    map[rowName]*copiedRow   // rows with guards, and awaited ones
+	awaited map[rowName]bool         // rows for which workflows have waited
+	others  []*projection.Generation // the projections without guards that have an awaited row
+
 	versions     map[string]uint64 // by stream; empty unless readsVersion is set
 	deleted      map[string]uint64 // the last deleted version of each stream; nil until it is needed
 	readsVersion bool              // a rule may read event.version
 	size         int               // estimated memory of rows and versions, in bytes
 }
 
-type rowName struct{ projection, key string }
+type rowName struct {
+	g   *projection.Generation
+	key string
+}
 
+// copiedRow is a row of the cluster with the file's events so far.
 type copiedRow struct {
-	state  []byte // nil if the row does not exist
-	failed *client.RowFailure
+	now projection.Row
+	// present is the row before the file's first history for it. It equals now until hasHistory is set.
+	present    projection.Row
+	hasHistory bool
+	isLive     bool // present includes a live event of the file
 }
 
 // rejection is the reason why the cluster would not append an event.
@@ -45,51 +58,109 @@ const (
 
 var errManyRows = errors.New("the file changes too many rows: check and import it in parts")
 
-func newRehearsal(c *client.Client, all rules) *rehearsal {
-	r := &rehearsal{rules: &all, c: c, rows: map[rowName]copiedRow{}, versions: map[string]uint64{}}
-	r.generations = slices.DeleteFunc(slices.Clone(r.generations), func(g *projection.Generation) bool { return !g.Guarding() })
-	r.readsVersion = slices.ContainsFunc(r.generations, func(g *projection.Generation) bool {
-		return bytes.Contains(g.Definition().Canonical(), []byte("version"))
-	})
-	return r
+func newRehearsal(ctx context.Context, existing *existingEvents) (*rehearsal, error) {
+	all, err := loadRules(ctx, existing.c, existing.cluster.ClusterVersion)
+	if err != nil {
+		return nil, err
+	}
+	r := &rehearsal{rules: all, c: existing.c, start: all.head, rows: map[rowName]*copiedRow{}, awaited: map[rowName]bool{}, versions: map[string]uint64{}}
+	r.readsVersion = slices.ContainsFunc(r.catalog.Guarding(), func(g *projection.Generation) bool { return g.ReadsEvent("version") })
+	return r, nil
 }
 
-// prefetch copies the rows that a batch probably needs, which is much faster than reading them one after the other.
-func (r *rehearsal) prefetch(ctx context.Context, batch []*comparedEvent) error {
-	missing := map[rowName]bool{}
-	for _, g := range r.generations {
-		for _, line := range batch {
-			if line.event.Erased || !g.Matches(&line.event) {
-				continue
-			}
-			key, ok, _ := g.Key(projection.NewInput(&line.event)) // try reports an error
-			name := rowName{g.Name, key}
-			if _, isCopied := r.rows[name]; ok && !isCopied {
-				missing[name] = true
+// await makes r keep a copy of a row even if its projection has no guards.
+func (r *rehearsal) await(name rowName) {
+	r.awaited[name] = true
+	if !name.g.Guarding() && !slices.Contains(r.others, name.g) {
+		r.others = append(r.others, name.g)
+	}
+}
+
+// folded returns the projections of which r copies rows.
+func (r *rehearsal) folded() []*projection.Generation {
+	return slices.Concat(r.catalog.Guarding(), r.others)
+}
+
+func (r *rehearsal) keeps(name rowName) bool { return name.g.Guarding() || r.awaited[name] }
+
+// wantedRow is a row to copy, as of a position or, if that is 0, as it is now.
+type wantedRow struct {
+	rowName
+	position uint64
+}
+
+// prefetch copies the rows that a batch probably needs, which is much faster than reading them one after the other. An event has
+// a position and a version only if it is stored already. Its rows are then read as they were before it.
+func (r *rehearsal) prefetch(ctx context.Context, batch []event.Event) error {
+	var missing []wantedRow
+	for _, g := range r.folded() {
+		for i := range batch {
+			e := &batch[i]
+			for _, key := range r.keysOf(g, e) {
+				name := rowName{g, key}
+				if r.rows[name] != nil || !r.keeps(name) {
+					continue
+				}
+				r.addRow(name)
+				if isNewStream := g.ByStream() && e.Version == 1; !isNewStream {
+					missing = append(missing, wantedRow{name, max(e.Position, 1) - 1})
+				}
 			}
 		}
 	}
-	for names := range slices.Chunk(slices.Collect(maps.Keys(missing)), 8*concurrentLookups) {
-		if err := r.fetch(ctx, names...); err != nil {
+	for rows := range slices.Chunk(missing, 8*concurrentLookups) {
+		if err := r.fetch(ctx, rows...); err != nil {
 			return err
 		}
 	}
-	return nil
+	return r.checkSize()
 }
 
-func (r *rehearsal) fetch(ctx context.Context, names ...rowName) error {
-	rows := make([]copiedRow, len(names))
-	err := concurrently(len(names), func(i int) error {
-		row, err := r.c.Row(ctx, names[i].projection, names[i].key, client.StateOptions{})
+// keysOf returns the keys of the rows that e probably concerns. It ignores errors, which the fold reports.
+func (r *rehearsal) keysOf(g *projection.Generation, e *event.Event) (keys []string) {
+	if e.Erased || !g.Matches(e) {
+		return nil
+	}
+	upcast, err := r.catalog.Upcast(g, e)
+	if err != nil {
+		return nil
+	}
+	if folds, guarded := g.Concerns(upcast.Type); !folds && !guarded {
+		return nil
+	}
+	in := projection.NewInputWithin(upcast, projection.NewBudget())
+	for more := true; more; more = in.NextPart() {
+		if key, ok, _ := g.Key(in); ok {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// addRow adds a row that does not exist, unless fetch finds it.
+func (r *rehearsal) addRow(name rowName) {
+	name.key = strings.Clone(name.key) // it shares the memory of its event
+	r.rows[name] = &copiedRow{}
+	r.size += 2*mapEntryBytes + len(name.key)
+}
+
+// fetch reads rows that addRow has added.
+func (r *rehearsal) fetch(ctx context.Context, wanted ...wantedRow) error {
+	err := concurrently(len(wanted), func(i int) error {
+		row, err := r.c.Row(ctx, wanted[i].g.Name, wanted[i].key, client.StateOptions{AtPosition: wanted[i].position})
 		if client.IsNotFound(err) {
 			return nil
 		}
-		rows[i] = copiedRow{row.State, row.Failed}
+		copied := r.rows[wanted[i].rowName]
+		copied.now = projection.Row{State: row.State, Events: row.Events, Last: row.Position}
+		if row.Failed != nil {
+			copied.now.Failed = &projection.Failure{Position: row.Failed.Position, Reason: row.Failed.Reason}
+		}
+		copied.present = copied.now
 		return err
 	})
-	for i, name := range names {
-		r.rows[name] = rows[i]
-		r.size += mapEntryBytes + len(name.key) + len(rows[i].state)
+	for _, row := range wanted {
+		r.size += 2 * len(r.rows[row.rowName].now.State) // now and present may diverge
 	}
 	return cmp.Or(err, r.checkSize())
 }
@@ -101,6 +172,57 @@ func (r *rehearsal) checkSize() error {
 	return nil
 }
 
+// begin starts the fold of an event. A row that prefetch has missed is read as of position at, or as it is now if that is 0.
+func (r *rehearsal) begin(ctx context.Context, e *event.Event, at uint64) {
+	r.step.Reset(r.catalog, &fold.RowSource{
+		Generations: r.generations,
+		Unkeyed:     r.unkeyed,
+		Find: func(g *projection.Generation, key string) (_ projection.Row, err error) {
+			name := rowName{g, key}
+			if !r.keeps(name) {
+				return projection.Row{}, nil // commit discards the result
+			}
+			if r.rows[name] == nil {
+				r.addRow(name)
+				err = r.fetch(ctx, wantedRow{name, at})
+			}
+			return r.rows[name].now, err
+		},
+	}, e.Position)
+}
+
+// commit folds an accepted event into the projections that have not received it yet, and updates the copies.
+func (r *rehearsal) commit(e *event.Event, remaining []*projection.Generation) error {
+	for _, g := range remaining {
+		if !g.Matches(e) {
+			continue
+		}
+		if err := r.step.FoldAccepted(g, e); err != nil {
+			return err
+		}
+	}
+	err := r.step.EachRow(r.generations, func(g *projection.Generation, key string, row projection.Row) {
+		copied := r.rows[rowName{g, key}]
+		if copied == nil {
+			return
+		}
+		r.size += len(row.State) - len(copied.now.State)
+		copied.now = row
+		copied.hasHistory = copied.hasHistory || e.History
+		if !copied.hasHistory {
+			copied.present = row
+			copied.isLive = true
+		}
+	})
+	return cmp.Or(err, r.checkSize())
+}
+
+// follow applies an event that the cluster has appended.
+func (r *rehearsal) follow(ctx context.Context, e *event.Event) error {
+	r.begin(ctx, e, e.Position-1)
+	return r.commit(e, r.folded())
+}
+
 // try returns a rejection if the cluster would not append e after the events so far. Any other error ends the rehearsal.
 func (r *rehearsal) try(ctx context.Context, e event.Event) error {
 	if err := r.place(ctx, &e); err != nil {
@@ -109,22 +231,35 @@ func (r *rehearsal) try(ctx context.Context, e event.Event) error {
 	if err := r.validate(&e); err != nil {
 		return rejection{err}
 	}
-	changes := map[rowName][]byte{}
-	for _, g := range r.generations {
-		if err := r.fold(ctx, g, &e, changes); err != nil {
-			return fmt.Errorf("projection %s: %w", g.Name, err)
-		}
+	r.begin(ctx, &e, 0)
+	refusal, err := r.step.FoldGuarded(&e, 0)
+	if err != nil {
+		return err
+	}
+	if e.ErasedCopy && r.clusterVersion >= event.ClusterVersionErasedTags {
+		refusal = r.step.CheckErased(&e, 0)
+	}
+	if refusal != nil {
+		return rejectionOf(refusal)
 	}
 
-	for name, state := range changes {
-		r.size += len(state) - len(r.rows[name].state)
-		r.rows[name] = copiedRow{state: state}
-	}
 	r.head = e.Position
 	if r.readsVersion {
 		r.versions[e.Stream] = e.Version
 	}
-	return r.checkSize()
+	return r.commit(&e, r.others)
+}
+
+// rejectionOf describes the outcome with which a projection rejects an append.
+func rejectionOf(o *event.Outcome) rejection {
+	f := o.Guard
+	switch {
+	case o.Code == event.GuardFailed:
+		return rejection{fmt.Errorf("projection %s: a guard rejects the event for row %q: %s", f.Projection, f.Key, f.Message)}
+	case f.Key == "":
+		return rejection{fmt.Errorf("projection %s: %s", f.Projection, f.Message)}
+	}
+	return rejection{fmt.Errorf("projection %s: row %q: %s", f.Projection, f.Key, f.Message)}
 }
 
 // place sets the fields that the cluster would assign.
@@ -136,12 +271,17 @@ func (r *rehearsal) place(ctx context.Context, e *event.Event) (err error) {
 	}
 	e.Position = r.head + 1
 	e.Version = version + 1
-	e.Time = time.Now().UnixNano()
+	setAsStored(e, time.Now())
+	return err
+}
+
+// setAsStored sets the fields that a node fills in when it appends e, except for its position and version.
+func setAsStored(e *event.Event, now time.Time) {
+	e.Time = now.UnixNano()
 	e.ErasedCopy = e.Erased
 	if len(e.Data) == 0 && e.ContentType == "" {
 		e.Data = []byte("null")
 	}
-	return err
 }
 
 // lastVersion returns the version that a stream's next event follows. A deleted stream has no head, but continues its versions.
@@ -161,70 +301,4 @@ func (r *rehearsal) lastVersion(ctx context.Context, stream string) (uint64, err
 		err = nil
 	}
 	return r.deleted[stream], err
-}
-
-// fold evaluates the guards of g, and adds the new states of its rows to changes.
-func (r *rehearsal) fold(ctx context.Context, g *projection.Generation, e *event.Event, changes map[rowName][]byte) error {
-	if e.ErasedCopy {
-		return rowRejection(g.ForbiddenTags(e, projection.NewBudget()))
-	}
-	if !g.Matches(e) {
-		return nil
-	}
-	upcast, err := r.catalog.Upcast(g, e)
-	if err != nil {
-		return rejection{err}
-	}
-	if folds, guarded := g.Concerns(upcast.Type); !folds && !guarded {
-		return nil
-	}
-
-	in := projection.NewInputWithin(upcast, projection.NewBudget())
-	for more := true; more; more = in.NextPart() {
-		key, ok, err := g.Key(in)
-		if err != nil {
-			return rejection{err}
-		}
-		if !ok {
-			continue
-		}
-		name := rowName{g.Name, key}
-		state, err := r.stateOf(ctx, name, changes)
-		if err != nil {
-			return err
-		}
-		next, _, violation, err := g.Step(state, in, true /* guards */)
-		if err := rowRejection(key, violation, err); err != nil {
-			return err
-		}
-		changes[name] = next
-	}
-	return nil
-}
-
-func (r *rehearsal) stateOf(ctx context.Context, name rowName, changes map[rowName][]byte) ([]byte, error) {
-	if state, isChanged := changes[name]; isChanged {
-		return state, nil
-	}
-	if _, isCopied := r.rows[name]; !isCopied {
-		if err := r.fetch(ctx, name); err != nil {
-			return nil, err
-		}
-	}
-	row := r.rows[name]
-	if row.failed != nil {
-		return nil, rejection{fmt.Errorf("row %q stopped at position %d: %s", name.key, row.failed.Position, row.failed.Reason)}
-	}
-	return row.state, nil
-}
-
-// rowRejection converts the result of evaluating a row's rules. It returns nil if they accept the event.
-func rowRejection(key string, v *projection.Violation, err error) error {
-	switch {
-	case err != nil:
-		return rejection{fmt.Errorf("row %q: %w", key, err)}
-	case v != nil:
-		return rejection{fmt.Errorf("a guard rejects the event for row %q: %s", key, v.Message)}
-	}
-	return nil
 }

@@ -14,9 +14,11 @@ import (
 
 // rules is a local copy of a cluster's schemas and live projections.
 type rules struct {
-	catalog     *projection.Catalog
-	generations []*projection.Generation
-	head        uint64 // the log's last position; 0 without projections
+	catalog        *projection.Catalog
+	generations    []*projection.Generation
+	head           uint64 // the log's last position; 0 without projections
+	clusterVersion uint32
+	unkeyed        map[*projection.Generation]bool // the projections that could not compute the key of a stored event
 }
 
 func loadRules(ctx context.Context, c *client.Client, clusterVersion uint32) (*rules, error) {
@@ -31,7 +33,7 @@ func loadRules(ctx context.Context, c *client.Client, clusterVersion uint32) (*r
 		}
 	}
 
-	r := &rules{catalog: projection.Detached(types)}
+	r := &rules{catalog: projection.Detached(types), clusterVersion: clusterVersion, unkeyed: map[*projection.Generation]bool{}}
 	all, err := c.Projections(ctx)
 	if err != nil {
 		return nil, err
@@ -40,14 +42,14 @@ func loadRules(ctx context.Context, c *client.Client, clusterVersion uint32) (*r
 		if all[i].State != "live" {
 			continue
 		}
-		if err := r.add(&all[i], clusterVersion); err != nil {
+		if err := r.add(&all[i]); err != nil {
 			return nil, fmt.Errorf("projection %s: %w", all[i].Name, err)
 		}
 	}
 	return r, nil
 }
 
-func (r *rules) add(p *client.Projection, clusterVersion uint32) error {
+func (r *rules) add(p *client.Projection) error {
 	definition, err := p.FullDefinition()
 	if err != nil {
 		return err
@@ -55,12 +57,15 @@ func (r *rules) add(p *client.Projection, clusterVersion uint32) error {
 	if p.Engine > projection.Engine {
 		return fmt.Errorf("it needs expression engine %d: use a newer cairn", p.Engine)
 	}
-	g, err := projection.NewGeneration(&event.ProjectionDefined{Name: p.Name, Definition: []byte(definition), Engine: max(p.Engine, 1), Version: clusterVersion})
+	g, err := projection.NewGeneration(&event.ProjectionDefined{Name: p.Name, Definition: []byte(definition), Engine: max(p.Engine, 1), Version: r.clusterVersion})
 	if err != nil {
 		return err
 	}
+	g.ID = p.Generation
 	g.Schemas = r.catalog.Pins(g.Projection)
 	g.Projection = r.catalog.WithAliases(g.Projection)
+	r.catalog = r.catalog.WithLive(g)
+	r.unkeyed[g] = p.Rows.Unkeyed > 0
 	r.generations = append(r.generations, g)
 	r.head = max(r.head, p.Head)
 	return nil

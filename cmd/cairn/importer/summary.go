@@ -55,21 +55,25 @@ func (im *importer) summary() error {
 		im.bar.Printf("%s appended, because these events were deleted since: %s%s", words.Plural(l.n, "line was not", "lines were not"), l.names, advice)
 	}
 	im.overtaken.warn(im.flags)
+	im.present.warn(im.flags)
 	im.effects.print(im.flags)
 	undoHint := ""
 	if tag := im.flags.Table.mapping.commonTag(); tag != "" && im.appended > 0 {
 		undoHint = fmt.Sprintf("to erase the data of all events with this tag: cairn erase --tag '%s' --dry-run\n", words.Printable(strings.ReplaceAll(tag, "'", `'\''`)))
 	}
 	return im.app.PrintDone(struct {
-		Appended  int         `json:"appended"`
-		Duplicate int         `json:"duplicate"`
-		Erased    int         `json:"erased,omitzero"`  // included in Duplicate
-		Deleted   int         `json:"deleted,omitzero"` // included in Duplicate
-		Failed    int         `json:"failed"`
-		LastLine  int         `json:"last_line"`
-		Seconds   float64     `json:"seconds"`
-		Groups    []*consumer `json:"groups,omitempty"`
-	}{im.appended, im.duplicate, im.erasedSince.n, im.deletedSince.n, im.failed, im.last, math.Round(took.Seconds()*1000) / 1000, im.effects.affected()},
+		Appended         int         `json:"appended"`
+		Duplicate        int         `json:"duplicate"`
+		Erased           int         `json:"erased,omitzero"`  // included in Duplicate
+		Deleted          int         `json:"deleted,omitzero"` // included in Duplicate
+		Failed           int         `json:"failed"`
+		LastLine         int         `json:"last_line"`
+		Seconds          float64     `json:"seconds"`
+		Groups           []*consumer `json:"groups,omitempty"`
+		ChangedRows      []finding   `json:"changed_rows,omitempty"`
+		WaitingWorkflows []finding   `json:"waiting_workflows,omitempty"`
+	}{im.appended, im.duplicate, im.erasedSince.n, im.deletedSince.n, im.failed, im.last, math.Round(took.Seconds()*1000) / 1000, im.effects.affected(),
+		im.present.changedRows, im.present.waiting},
 		"%s in %.1f s (%s/s): %s appended, %s existed already, %s failed\n%s", words.Counted(done+im.failed, "line"),
 		took.Seconds(), words.Thousands(int(float64(done)/took.Seconds())), words.Thousands(im.appended), words.Thousands(im.duplicate), words.Thousands(im.failed), undoHint)
 }
