@@ -94,6 +94,7 @@ func projectionApply(a *cli.App, cmd *cobra.Command, f *applyFlags) error {
 		printTrial(a.Stderr, d.Name, &d.trial)
 		now := newestOf(ctx, c, d.Name)
 		a.PrintWarnings(d.Name, distinct(slices.Concat(now.Warnings, d.nameWarnings(registered), d.trial.DefinitionWarnings)))
+		d.trial.DefinitionWarnings = nil // the JSON output omits an empty trial
 		if d.defined.Changed && before == inDoubles && now.Engine > before {
 			fmt.Fprintf(a.Stderr, "%s: switches from floating-point numbers to decimals; all rows are rebuilt in a new generation\n", words.Printable(d.Name))
 		}
