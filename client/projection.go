@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strconv"
 	"time"
 )
 
@@ -67,6 +68,7 @@ type TryOptions struct {
 	For    time.Duration // time budget, up to 10 seconds; zero means 500 milliseconds
 	Prefix string        // return only rows whose keys have this prefix
 	Limit  int           // maximum number of rows; zero means 100
+	Events int           // maximum number of events; zero means no limit. It needs cluster version 13
 }
 
 // TryProjection is a dry run of a projection definition. It applies as many events as the time budget allows and
@@ -74,6 +76,9 @@ type TryOptions struct {
 // [IsBadDefinition].
 func (c *Client) TryProjection(ctx context.Context, definition []byte, o TryOptions) ([]Row, Attempt, error) {
 	v := url.Values{"timeout": {cmp.Or(o.For, 500*time.Millisecond).String()}}
+	if o.Events > 0 {
+		v.Set("events", strconv.Itoa(o.Events))
+	}
 	if o.Prefix != "" {
 		v.Set("prefix", o.Prefix)
 	}

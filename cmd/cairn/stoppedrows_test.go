@@ -1,7 +1,9 @@
 package main
 
 import (
+	"os"
 	"testing"
+	"testing/fstest"
 
 	"cairn/event"
 )
@@ -34,6 +36,16 @@ func (n *processNode) expectStoppedRow(out, errs string) {
 	n.expect(errs, "warning: paid: in the finished build, 1 row stopped")
 	n.expect(errs, `row "order-bad" at position`, "when.Paid")
 	n.expect(out, `"stopped":`, `{"projection":"paid","failed":1,"failures":[{"key":"order-bad"`)
+}
+
+func TestApply_ReportsStoppedRows(t *testing.T) {
+	t.Parallel()
+	n := withUnsampledFault(t)
+	folder := t.TempDir()
+	if err := os.CopyFS(folder, fstest.MapFS{"projections/paid.json": {Data: []byte(sumOfPayments)}}); err != nil {
+		t.Fatal(err)
+	}
+	n.expectStoppedRow(n.succeeds(t, "", "apply", "--yes", "-f", folder))
 }
 
 func TestProjectionApply_ReportsStoppedRows(t *testing.T) {

@@ -103,6 +103,7 @@ func (s *Service) Routes() []request.Route {
 				{Name: "prefix", Form: "string", Text: "Return only rows whose keys have this prefix."},
 				{Name: "limit", Form: "uint min=1 max=1000 default=100", Text: "Maximum number of rows to return."},
 				{Name: "timeout", Form: "string default=500ms", Text: "How long to process events, up to 10s."},
+				{Name: "events", Form: "uint min=1", Text: "Stop after this many events, even if there is time left. Requires cluster version 13."},
 				paramDefinerPins,
 			},
 			Body:      "Definition application/yaml=DefinitionYaml",

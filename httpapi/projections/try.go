@@ -2,6 +2,7 @@ package projections
 
 import (
 	"context"
+	"math"
 	"net/http"
 	"slices"
 	"time"
@@ -31,6 +32,7 @@ func (s *Service) tryProjection(x *request.Exchange) error {
 	prefix := p.Bounded("prefix", request.MaxRowKey)
 	limit := int(p.Number("limit", request.DefaultLimit, 1, request.MaxRows))
 	timeout := p.Duration("timeout", defaultAttempt, maxAttempt)
+	events := int(p.Number("events", 0, 1, math.MaxInt32))
 	if p.Err != nil {
 		return p.Err
 	}
@@ -67,6 +69,7 @@ func (s *Service) tryProjection(x *request.Exchange) error {
 	if err != nil {
 		return err
 	}
+	attempt.Limit(events)
 	if err := s.foldAttempt(x.Request.Context(), attempt, timeout); err != nil {
 		return err
 	}

@@ -29,6 +29,7 @@ func TestTryProjection(t *testing.T) {
 		t.Error("trying a definition appended something")
 	}
 	ts.Get("/v1/projections").Check(t, 200, `"projections":[]`)
+	ts.Post(path+"?events=2", definition).Check(t, 200, `"tried":2,"failed":0`, `"through":3,"complete":false`)
 	ts.Post(path+"?limit=1&prefix=account-", definition).Check(t, 200, `"key":"account-0"`, `"more":true`)
 	ts.Post(path+"?prefix=account-1", definition).Check(t, 200, `{"rows":[{"key":"account-1"`, `"more":false`)
 	ts.Post(path+"?after=4", definition).Check(t, 200, `{"rows":[{"key":"account-1","state":{"left":1},"events":1,"position":5}]`)

@@ -163,12 +163,13 @@ func abandonRelease(a *cli.App, cmd *cobra.Command, f *releaseFlags) error {
 
 // releaseForm is the JSON output of `cairn apply`.
 type releaseForm struct {
-	Steps []*release.Step `json:"steps"`
+	Steps   []*release.Step `json:"steps"`
+	Stopped []*stoppedRows  `json:"stopped,omitempty"`
 }
 
 // printReleasePlan prints a plan that will not be applied, and returns the error that determines the exit code.
 func printReleasePlan(a *cli.App, plan *release.Plan, types typeLookup, exitCode bool) error {
-	if err := errors.Join(plan.Err(), a.Print(releaseForm{plan.Steps}, "%s", releaseText(a.Resolved.Label(), plan, types))); err != nil {
+	if err := errors.Join(plan.Err(), a.Print(releaseForm{Steps: plan.Steps}, "%s", releaseText(a.Resolved.Label(), plan, types))); err != nil {
 		return err
 	}
 	if exitCode && plan.Differs() {
@@ -203,8 +204,9 @@ func runRelease(ctx context.Context, a *cli.App, c *client.Client, plan *release
 	}
 	err := plan.Apply(ctx, release.Progress{Before: before, Waiting: waiting})
 	stopProgress()
+	result := releaseForm{plan.Steps, reportStoppedBy(ctx, a, c, plan)}
 	if err == nil {
-		return a.PrintDone(releaseForm{plan.Steps}, "applied %s; the cluster is up to date\n", words.Counted(total, "step"))
+		return a.PrintDone(result, "applied %s; the cluster is up to date\n", words.Counted(total, "step"))
 	}
 	done := 0
 	for _, s := range plan.Steps {
@@ -212,7 +214,7 @@ func runRelease(ctx context.Context, a *cli.App, c *client.Client, plan *release
 			done++
 		}
 	}
-	err = errors.Join(err, a.Print(releaseForm{plan.Steps}, ""))
+	err = errors.Join(err, a.Print(result, ""))
 	if errors.Is(err, client.ErrReleaseAbandoned) {
 		return err
 	}

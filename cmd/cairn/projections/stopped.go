@@ -6,6 +6,7 @@ import (
 
 	"cairn/client"
 	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/release"
 	"cairn/cmd/cairn/words"
 	"cairn/fsm/projection/expr"
 )
@@ -15,6 +16,19 @@ type stoppedRows struct {
 	Projection string `json:"projection"`
 	client.RowCounts
 	Failures []client.FailedRow `json:"failures"` // the first few
+}
+
+// reportStoppedBy is reportStopped for each projection that a plan has built.
+func reportStoppedBy(ctx context.Context, a *cli.App, c *client.Client, plan *release.Plan) (all []*stoppedRows) {
+	for _, s := range plan.Steps {
+		if s.Kind != "projection" || !s.Done {
+			continue
+		}
+		if stopped := reportStopped(ctx, a, c, s.Name); stopped != nil {
+			all = append(all, stopped)
+		}
+	}
+	return all
 }
 
 // reportStopped warns of the stopped rows of a live projection, and returns them, or nil if it has none. The projection is

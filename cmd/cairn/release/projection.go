@@ -114,6 +114,13 @@ func (p *planner) awaitProjection(s *Step, current *client.Projection) error {
 	return nil
 }
 
+const (
+	// plannedEvents is the number of events with which a plan tries a definition. The build covers the others.
+	plannedEvents = 5_000
+	// countedTrialsVersion is the cluster version from which all nodes can limit a trial to a number of events.
+	countedTrialsVersion = 13
+)
+
 // tryProjection runs a trial, in which a node applies the definition to stored events without saving it, and adds the
 // findings to s.
 func (p *planner) tryProjection(ctx context.Context, s *Step, d *definitions.Projection) error {
@@ -125,7 +132,11 @@ func (p *planner) tryProjection(ctx context.Context, s *Step, d *definitions.Pro
 	}
 	trial := p.sample
 	if trial == nil {
-		_, attempt, err := p.c.TryProjection(ctx, d.JSON, client.TryOptions{Limit: 1})
+		options := client.TryOptions{Limit: 1}
+		if p.version >= countedTrialsVersion {
+			options.Events = plannedEvents
+		}
+		_, attempt, err := p.c.TryProjection(ctx, d.JSON, options)
 		if err != nil {
 			return err
 		}

@@ -78,14 +78,17 @@ func (a *Attempt) Warnings() []string {
 	return warnings
 }
 
-// Fold processes events for roughly the duration most. It returns false at the end of the range or when the rows exceed
-// the memory limit.
+// Fold processes events for roughly the duration most. It returns false at the end of the range, at the Limit, or when
+// the rows exceed the memory limit.
 func (a *Attempt) Fold(ctx context.Context, most time.Duration) (more bool, err error) {
 	v := a.m.View(a.at)
 	defer v.Close()
 	a.Through, err = a.fold(ctx, v, a.Through, a.midway, most)
 	return a.Through < a.at && !a.full(), err
 }
+
+// Limit ends the attempt after a number of events. Zero means no limit.
+func (a *Attempt) Limit(events int) { a.maxEvents = events }
 
 // Complete reports whether the entire range has been processed.
 func (a *Attempt) Complete() bool { return a.Through >= a.at }
