@@ -67,6 +67,9 @@ type Projection struct {
 	Schemas map[string]uint32 `json:"schemas,omitempty"`
 	// The edition of the definition, if it has one. `definition` omits this member too.
 	Edition uint32 `json:"edition,omitzero"`
+	// The value of `event.type` in the rules, for each name of a renamed type where the two differ. Without an edition, it depends
+	// on when the rules were written.
+	TypeNames map[string]string `json:"type_names,omitempty"`
 	// The first generation with this definition, if a rebuild has replaced that generation. If another definition was
 	// abandoned before the rebuild, it is the position of that abandonment.
 	Defined uint64      `json:"defined,omitzero"`

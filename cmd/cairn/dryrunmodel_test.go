@@ -44,6 +44,17 @@ func TestImport_DryRunSharesBudget(t *testing.T) {
 	m.expect(said, "line 1:", "too much work")
 }
 
+// A guard that predates a rename still sees the earlier name, which the definition alone does not show.
+func TestImport_DryRunKeepsTypeName(t *testing.T) {
+	t.Parallel()
+	m := &dryRunModel{processNode: newProcessNode(t)}
+	m.succeeds(t, `{"schema":{}}`, "schema", "put", "Paid", "1", "-f", "-")
+	m.defineLive("closed", `{"when":{"Closed":"{}"},"guards":{"*":[{"rule":"!event.type.endsWith('aid')"}]}}`)
+	m.succeeds(t, `{"schema":{},"renamed":"Settled","upcast":"data","examples":[{"old":{},"new":{}}]}`, "schema", "put", "Paid", "2", "-f", "-")
+	said := m.compareImport(`{"stream":"s-1","type":"Settled","id":"a","data":{}}` + "\n")
+	m.expect(said, "line 1:", "a guard rejects")
+}
+
 type dryRunModel struct {
 	*processNode
 	random *rand.Rand

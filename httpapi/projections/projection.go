@@ -294,6 +294,7 @@ type ProjectionStatus struct {
 	Definition jsontext.Value    `json:"definition"`
 	Schemas    map[string]uint32 `json:"schemas,omitempty"`
 	Edition    uint32            `json:"edition,omitzero"`
+	TypeNames  map[string]string `json:"type_names,omitempty"`
 
 	// These fields are set only while the generation is being built.
 	Rate              uint64             `json:"rate,omitzero"`
@@ -342,6 +343,7 @@ func (s *Service) generationStatus(g *projection.Generation, failures int) (Proj
 		Edition: g.Definition().Edition,
 		Engine:  g.Engine, Definition: jsontext.Value(rules.Canonical()), Schemas: g.Definition().Schemas, Warnings: s.Reads.Catalog().Warnings(g),
 	}
+	status.TypeNames = g.TypeNames()
 	if g.Defined != g.ID {
 		status.Defined = g.Defined
 	}

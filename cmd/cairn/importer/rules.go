@@ -64,6 +64,9 @@ func (r *rules) add(p *client.Projection) error {
 	g.ID = p.Generation
 	g.Schemas = r.catalog.Pins(g.Projection)
 	g.Projection = r.catalog.WithAliases(g.Projection)
+	if len(p.TypeNames) > 0 {
+		g.Projection = g.WithTypeNames(p.TypeNames)
+	}
 	r.catalog = r.catalog.WithLive(g)
 	r.unkeyed[g] = p.Rows.Unkeyed > 0
 	r.generations = append(r.generations, g)
