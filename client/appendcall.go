@@ -67,6 +67,9 @@ func (c *Client) append(ctx context.Context, a *appendCall) (Result, error) {
 
 // appendOnce tries the shared connection if the append may use it, and falls back to standalone requests.
 func (c *Client) appendOnce(ctx context.Context, a *appendCall) (Result, error) {
+	if err := c.pinned.checkAppend(&a.Append, a.timers...); err != nil {
+		return Result{}, err
+	}
 	c.sharing.appending.Add(1)
 	defer c.sharing.appending.Add(-1)
 	c.learnIfDue(ctx)

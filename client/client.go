@@ -117,6 +117,12 @@ type Config struct {
 	// requires server release 0.3 or later.
 	Schemas map[string]uint32
 
+	// PinnedTypesOnly rejects event types that Schemas does not list, so that a misspelt type is neither stored nor
+	// searched for. It applies to appends, conditions, timers, filters and queries, and to the events that a workflow
+	// waits for or appends besides the results of its steps. The error is a *[Problem] with [CodeInvalidRequest], and names
+	// the nearest listed type. With this option, Schemas lists a type that has no schema with version 0.
+	PinnedTypesOnly bool
+
 	// Token is the bearer token that the client sends to every node. If it is empty and TokenSource is nil, requests
 	// are unauthenticated.
 	Token string
@@ -160,9 +166,12 @@ func (c *Config) validate() error {
 		}
 	}
 	for typ, number := range c.Schemas {
-		if typ == "" || number == 0 {
+		if typ == "" || (number == 0 && !c.PinnedTypesOnly) {
 			errs = append(errs, fmt.Errorf("schemas: %q has number %d; the first schema of a type is 1", typ, number))
 		}
+	}
+	if c.PinnedTypesOnly && len(c.Schemas) == 0 {
+		errs = append(errs, errors.New("schemas: list the application's event types, because PinnedTypesOnly rejects all others"))
 	}
 	if strings.ContainsFunc(c.Token, func(r rune) bool { return r <= ' ' || r >= 0x7f }) {
 		// The error must not contain the token.
@@ -181,6 +190,7 @@ func (c *Config) validate() error {
 type Client struct {
 	cfg       Config
 	pins      string // cfg.Schemas as the value of the Cairn-Schemas header
+	pinned    pinnedTypes
 	plain     http.RoundTripper
 	streaming http.RoundTripper
 	http1Only sync.Map      // addresses of nodes that don't support HTTP/2
@@ -217,7 +227,11 @@ func New(cfg Config) (*Client, error) {
 	cfg.MaxBackoff = cmp.Or(cfg.MaxBackoff, time.Second)
 	cfg.Schemas = maps.Clone(cfg.Schemas)
 	c := &Client{cfg: cfg, plain: cfg.Transport, streaming: cfg.Streaming, silence: streamSilence, delay: probeDelay, fastPage: fastPage}
-	c.pins = cfg.pinsHeader()
+	if cfg.PinnedTypesOnly {
+		c.pinned = slices.Sorted(maps.Keys(cfg.Schemas))
+		maps.DeleteFunc(c.cfg.Schemas, func(_ string, version uint32) bool { return version == 0 }) // nodes get only real versions
+	}
+	c.pins = c.cfg.pinsHeader()
 	c.open, c.close = context.WithCancel(context.Background())
 	c.history.seen, c.history.ancestors = make(map[string]uint64), make(map[string][]event.Ancestor)
 	c.sharing.unshared = make(map[string]time.Time)

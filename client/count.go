@@ -10,6 +10,9 @@ import (
 // Count returns the number of events that match filter, without fetching them. It uses only the Local, MinPosition,
 // AtPosition and Log fields of o.
 func (c *Client) Count(ctx context.Context, filter event.Filter, o ReadOptions) (uint64, error) {
+	if err := c.pinned.checkQuery(&filter.Query); err != nil {
+		return 0, err
+	}
 	v := url.Values{"parts": {"1"}}
 	if err := filterParameters(&filter, v); err != nil {
 		return 0, err

@@ -143,6 +143,9 @@ func (f *subscription) setTarget() error {
 	f.c.cfg.readAs(params, f.o.Raw)
 
 	filter := f.o.Filter
+	if err := f.c.pinned.checkQuery(&filter.Query); err != nil {
+		return err
+	}
 	path := "/v1/events"
 	if filter.Stream != "" {
 		allowed := event.Filter{Stream: filter.Stream, Query: filter.Query}

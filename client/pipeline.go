@@ -156,6 +156,7 @@ func (p *pipeline) feed(lines iter.Seq[event.Append]) {
 			}
 		}
 		line.encode(&a, p.o.KeepErased)
+		line.err = cmp.Or(line.err, p.c.pinned.checkAppend(&a))
 		if !p.queue.push(line, true /* wait */) {
 			return
 		}

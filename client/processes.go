@@ -15,6 +15,9 @@ func processesPath(name string) string { return "/v1/processes/" + url.PathEscap
 // DefineProcesses creates the consumer group of a workflow and the projection that lists its instances, or adds event
 // types to the existing group. Applications use it through package [cairn/client/process].
 func (c *Client) DefineProcesses(ctx context.Context, name string, d api.ProcessDefinition) error {
+	if err := c.pinned.check(append([]string{d.Begins}, d.Hears...)...); err != nil {
+		return err
+	}
 	_, err := c.do(ctx, change(http.MethodPut, processesPath(name), d))
 	return explainUnknown(err, "the workflow was defined; it is safe to retry")
 }
@@ -24,6 +27,9 @@ func (c *Client) DefineProcesses(ctx context.Context, name string, d api.Process
 //
 // If the report may have been recorded, the error satisfies [IsUnknown], and it is safe to send the report again.
 func (c *Client) ReportProcess(ctx context.Context, d *Delivery, report *api.ProcessReport) (api.ProcessReply, error) {
+	if err := c.pinned.checkReport(report); err != nil {
+		return api.ProcessReply{}, err
+	}
 	r := change(http.MethodPost, withQuery(processesPath(d.Group)+"/report", c.cfg.readAs(nil, false)), report)
 	r.header = traceCarrier(c.cfg.Tracing.current(ctx))
 	r.log, r.position = d.Log, max(d.Fence, report.Last)

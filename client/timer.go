@@ -37,6 +37,9 @@ func (c *Client) AppendIn(ctx context.Context, in time.Duration, a event.Append)
 }
 
 func (c *Client) setTimer(ctx context.Context, member, when, replaces string, a event.Append) (TimerSet, error) {
+	if err := c.pinned.checkAppend(&a); err != nil {
+		return TimerSet{}, err
+	}
 	key := a.Key
 	if key == "" {
 		key = event.NewID()

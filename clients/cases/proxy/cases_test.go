@@ -55,12 +55,13 @@ func decode(b []byte, v any) error {
 type oneCase struct {
 	Name   string
 	Client struct {
-		AttemptTimeout string            `json:"attempt_timeout"`
-		RetryFor       string            `json:"retry_for"`
-		Schemas        map[string]uint32 `json:"schemas"`
-		Token          string            `json:"token"`
-		Fixed          bool              `json:"fixed"`
-		SessionReads   bool              `json:"session_reads"`
+		AttemptTimeout  string            `json:"attempt_timeout"`
+		RetryFor        string            `json:"retry_for"`
+		Schemas         map[string]uint32 `json:"schemas"`
+		Token           string            `json:"token"`
+		Fixed           bool              `json:"fixed"`
+		SessionReads    bool              `json:"session_reads"`
+		PinnedTypesOnly bool              `json:"pinned_types_only"`
 	}
 	Secure, Socket bool
 	Version        uint32 `json:"cluster_version"`
@@ -180,6 +181,7 @@ func (one *oneCase) run(t *testing.T) {
 	o := c.options()
 	cfg := client.Config{Nodes: o.Nodes, Token: cmp.Or(one.Client.Token, o.Token), Schemas: one.Client.Schemas, AttemptTimeout: duration(one.Client.AttemptTimeout), RetryFor: duration(one.Client.RetryFor)}
 	cfg.Fixed = one.Client.Fixed
+	cfg.PinnedTypesOnly = one.Client.PinnedTypesOnly
 	cfg.SessionReads = one.Client.SessionReads
 	if o.CA != "" {
 		cfg.CA = []byte(o.CA)

@@ -150,7 +150,9 @@ class Appends(Reads):
             trace_is_too_large = bool(trace) and len(members) + len("{}") > _MAX_BODY
             if trace_is_too_large:
                 members = self._members(streams, events, ids, conditions, settles, {}) + _timer_members(timers, writes.cancel_timers, {})
-            request = self._request(members, [*conditions, *(c for timer in timers for c in timer["conditions"])], settles, log, position)
+            all_conditions = [*conditions, *(c for timer in timers for c in timer["conditions"])]
+            self._caller.options.pinned.check_conditions(all_conditions)
+            request = self._request(members, all_conditions, settles, log, position)
             if trace_is_too_large:  # the node copies the header to the events
                 request.header["traceparent"] = trace["traceparent"]
             may_warn = b"*" in members and "*" in repr(conditions)  # a shared connection cannot carry the warning about a pattern
@@ -236,6 +238,7 @@ class Appends(Reads):
         return encode(form)[1:-1].encode()
 
     def _form(self, event: Event, stream: str) -> dict[str, Any]:
+        self._caller.options.pinned.check([event.type])
         return form_of(event, stream, self._caller.options.schemas)
 
 

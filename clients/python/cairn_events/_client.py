@@ -25,6 +25,7 @@ from ._groups import Groups
 from ._io import IO
 from ._loaded import Loaded
 from ._lookups import Lookups
+from ._pinned import PinnedTypes
 from ._process import AsyncProcess, Process, Processes
 from ._process_commands import ProcessCommands
 from ._process_status import ProcessStatuses
@@ -66,8 +67,10 @@ class AsyncCairn(Client):
         self, nodes: str | Iterable[str] | None = None, *, token: str | Callable[[], str | Awaitable[str]] | None = None,
         ca: str | os.PathLike[str] | None = None, schemas: Mapping[str, int] | None = None, decimals: bool = False,
         attempt_timeout: float = 3, retry_for: float = 30, fixed: bool = False, session_reads: bool = False, record_decisions: bool = False,
+        pinned_types_only: bool = False,
     ) -> None:
-        super().__init__(AsyncIO(), _options(nodes, token, ca, schemas, decimals, attempt_timeout, retry_for, fixed, session_reads, record_decisions))
+        options = _options(nodes, token, ca, schemas, decimals, attempt_timeout, retry_for, fixed, session_reads, record_decisions, pinned_types_only)
+        super().__init__(AsyncIO(), options)
 
     async def __aenter__(self) -> AsyncCairn:
         return self
@@ -91,6 +94,10 @@ class Cairn:
     call is tried again for up to retry_for seconds. While the token is over its rate or paused, a call waits for as long as
     that takes.
 
+    pinned_types_only rejects event types that schemas does not list, so that a misspelt type is neither stored nor searched for. It
+    applies to appends, conditions, timers, filters and queries, and to the events that a workflow waits for or appends besides the results
+    of its steps. The ValueError names the nearest listed type. With this option, schemas lists a type that has no schema with version 0.
+
     fixed disables discovery, so that the client uses only nodes, in the given order.
 
     With session_reads, the nearest ready node serves reads of events and rows, and load, without a quorum round. They reflect
@@ -103,9 +110,11 @@ class Cairn:
         self, nodes: str | Iterable[str] | None = None, *, token: str | Callable[[], str] | None = None,
         ca: str | os.PathLike[str] | None = None, schemas: Mapping[str, int] | None = None, decimals: bool = False,
         attempt_timeout: float = 3, retry_for: float = 30, fixed: bool = False, session_reads: bool = False, record_decisions: bool = False,
+        pinned_types_only: bool = False,
     ) -> None:
+        options = _options(nodes, token, ca, schemas, decimals, attempt_timeout, retry_for, fixed, session_reads, record_decisions, pinned_types_only)
         self._io = BlockingIO()
-        self._client = Client(self._io, _options(nodes, token, ca, schemas, decimals, attempt_timeout, retry_for, fixed, session_reads, record_decisions))
+        self._client = Client(self._io, options)
 
     @staticmethod
     def _blocking(method: Callable[Concatenate[Client, P], Coroutine[Any, Any, T]]) -> Callable[Concatenate[Any, P], T]:
@@ -322,7 +331,7 @@ class Cairn:
 def _options(
     nodes: str | Iterable[str] | None, token: str | Callable[[], object] | None, ca: str | os.PathLike[str] | None,
     schemas: Mapping[str, int] | None, decimals: bool, attempt_timeout: float, retry_for: float,
-    fixed: bool, session_reads: bool, record_decisions: bool,
+    fixed: bool, session_reads: bool, record_decisions: bool, pinned_types_only: bool,
 ) -> Options:
     token = os.environ.get("CAIRN_TOKEN", "").strip() if token is None else token
     if not callable(token):
@@ -330,4 +339,10 @@ def _options(
     found = addresses(nodes)
     file = os.environ.get("CAIRN_CA") if ca is None else ca
     tls = ssl.create_default_context(cafile=file or None) if any(node.secure for node in found) else None
-    return Options(found, token, tls, dict(schemas or {}), decimals, attempt_timeout, retry_for, fixed, session_reads, record_decisions)
+    versions = dict(schemas or {})
+    pinned = PinnedTypes(frozenset(versions if pinned_types_only else ()))
+    if pinned_types_only:
+        if not versions:
+            raise ValueError("schemas must list the application's event types, because pinned_types_only rejects all others")
+        versions = {type: version for type, version in versions.items() if version != 0}  # nodes get only real versions
+    return Options(found, token, tls, versions, decimals, attempt_timeout, retry_for, fixed, session_reads, record_decisions, pinned)

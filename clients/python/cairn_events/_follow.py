@@ -11,9 +11,8 @@ from ._calls import Caller, Retries
 from ._checkpoint import AsyncCheckpoint, Checkpoint, CheckpointFile
 from ._event import Event
 from ._http import Exchange, Response
-from ._json import encode
 from ._outage import Outage
-from ._reads import Reads, choosing, place, query_of, read_event
+from ._reads import Reads, choosing, place, query_body, query_of, read_event
 from ._requests import Refusal, Request, path, with_query
 from .errors import Closed, Problem
 from .types import Query, QueryItem
@@ -55,8 +54,8 @@ class Follows(Reads):
         if query is not None:
             if any((stream, category, prefix, type, tag, correlation_id)):
                 raise ValueError("a query cannot be combined with another filter")
-            target, body = "/v1/query", encode({"query": query_of(query)}).encode()
-        parameters = choosing(category, type, tag, correlation_id) | {
+            target, body = "/v1/query", query_body(self._caller, query_of(query))
+        parameters = choosing(self._caller, category, type, tag, correlation_id) | {
             "stream_prefix": prefix, "follow": True, "raw": raw, "schema": self._caller.schemas(raw)}
         following = _Subscription(self._caller, with_query(target, parameters), *place(saved or after), body, interrupted)
         try:

@@ -78,7 +78,7 @@ class Lookups(Endpoints):
         correlation_id: str | None = None, from_time: datetime | str = "", to_time: datetime | str = "", parts: int = 1,
     ) -> Counts:
         """Count the events that match a filter, in total and per time bucket. parts is the number of buckets."""
-        parameters = choosing(category, type, tag, correlation_id) | {
+        parameters = choosing(self._caller, category, type, tag, correlation_id) | {
             "stream_prefix": prefix, "from_time": rfc3339(from_time), "to_time": rfc3339(to_time), "parts": parts}
         result: Counts = await self._caller.fetch(Request(with_query("/v1/counts", parameters)))
         return result

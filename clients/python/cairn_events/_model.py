@@ -12,7 +12,7 @@ from ._calls import Caller
 from ._event import Event
 from ._fallback import Stale, unchanged_since
 from ._json import encode
-from ._reads import read_events
+from ._reads import query_body, read_events
 from ._requests import Request, may_hold_later, path, with_query
 from .errors import AlreadySettled, ConditionFailed, IdReused, LeaseLost, Problem
 from .types import Condition, Query, QueryItem
@@ -182,7 +182,7 @@ class Model:
         self.system = await unchanged_since(self.caller, [replace(source, log=self.log, position=self.position) for source in sources], since)
 
     def _query(self) -> Request:
-        return Request("/v1/query", "POST", encode({"query": self.query, "after": self.position}).encode())
+        return Request("/v1/query", "POST", query_body(self.caller, self.query, after=self.position))
 
     async def _pages(self, request: Request, found: dict[int, Event], parameters: dict[str, Any]) -> Any:
         """Add the events of all pages to found. Return the first page, or the problem document of a missing stream."""

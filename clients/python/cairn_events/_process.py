@@ -20,7 +20,7 @@ from ._reads import query_of, texts
 from ._requests import CHANGE_LIMIT, Request, path, with_query
 from ._times import When, parse_time
 from ._trace import current_trace
-from ._verdicts import RetryIn
+from ._verdicts import Park, RetryIn
 from ._work import Stop, Works, log
 from ._writes import Write, Writes
 from .errors import AlreadySettled, Forbidden, InvalidRequest, LeaseLost, LogChanged, NotFound
@@ -256,6 +256,7 @@ class Processes(Works, Decides):
         process does that too, but it doesn't return, and earlier events begin nothing. So call this before the program takes
         requests, if it runs process in a task or a thread. The arguments are those of process."""
         hears = texts(hears)
+        self._caller.options.pinned.check([begins, *hears])
         body = encode({"key": key, "begins": begins, "hears": hears}).encode()
         try:
             known = (await self._caller.fetch(Request(path("groups", name))))["match"].get("types", [])
@@ -297,6 +298,12 @@ class Processes(Works, Decides):
 
     async def _report(self, held: Held, report: Document) -> Document:
         """Send a report until the cluster has decided: the effect of a step would be repeated otherwise."""
+        pinned = self._caller.options.pinned
+        try:
+            pinned.check(report.get("waits", {}).get("for", ()))
+        except ValueError as error:
+            raise Park(str(error)) from None  # a retry would reach the same wait
+        pinned.check(event["type"] for event in report.get("did", {}).get("also", ()))  # the type of the step's result needs no pin
         target = with_query(path("processes", held.event.group, "report"), {"schema": self._caller.schemas()})
         request = Request(target, "POST", encode(report).encode(), current_trace(), log=held.event.log, position=held.event.fence,
                           leader=True, write=True)

@@ -69,16 +69,24 @@ def query_of(items: Iterable[QueryItem] | Query) -> Query:
     return cast(Query, items) if isinstance(items, dict) else {"items": list(items)}
 
 
-def choosing(category: str | None, type: str | Iterable[str], tag: str | Iterable[str], correlation_id: str | None) -> dict[str, Any]:
+def choosing(caller: Caller, category: str | None, type: str | Iterable[str], tag: str | Iterable[str], correlation_id: str | None) -> dict[str, Any]:
     """Return the parameters of a filter. Without an empty name, the filter would choose all events, so that is an error.
     Where '' once was the default, it still means all, with a warning."""
-    chosen = {"category": category, "type": texts(type), "tag": texts(tag), "correlation_id": correlation_id}
+    types = texts(type)
+    chosen = {"category": category, "type": types, "tag": texts(tag), "correlation_id": correlation_id}
     for name, value in chosen.items():
         if value == "":
             warn(f"{name}='' selects all events: omit it if that is intended. Is a variable empty?")
         elif isinstance(value, list) and "" in value:
             raise ValueError(f"{name} can't be ''; is a variable empty?")
+    caller.options.pinned.check(types)
     return chosen
+
+
+def query_body(caller: Caller, query: Query, **members: object) -> bytes:
+    """Return the body of POST /v1/query."""
+    caller.options.pinned.check_query(query)
+    return encode({"query": query} | members).encode()
 
 
 class Reads:
@@ -106,7 +114,7 @@ class Reads:
         if "" in (projection, row):
             raise ValueError("projection and row can't be ''; is a variable empty?")
         target = "/v1/events" if stream is None else path("streams", stream, "events")
-        parameters = choosing(category, type, tag, correlation_id) | {
+        parameters = choosing(self._caller, category, type, tag, correlation_id) | {
             "stream_prefix": prefix, "from": from_version or None, "after": after or None, "at_position": at_position,
             "order": "desc" if descending else "", "raw": raw, "schema": self._caller.schemas(raw),
             "projection": projection, "row": row} | consistency(min_position, local)
@@ -127,7 +135,7 @@ class Reads:
         category. "stream_prefix" selects streams by the beginning of their names.
         Then a token needs the right to read only them. raw returns events as they are stored, as read does."""
         (position, log), (at, at_log) = place(after), max(place(at_position), place(min_position))
-        request = Request("/v1/query", "POST", encode({"query": query_of(items)}).encode(), log=log or at_log,
+        request = Request("/v1/query", "POST", query_body(self._caller, query_of(items)), log=log or at_log,
                           position=max(position, at))
         parameters = {"after": after, "at_position": at_position, "order": "desc" if descending else "",
                       "raw": raw, "schema": self._caller.schemas(raw)} | consistency(min_position, local)

@@ -10,6 +10,7 @@ from typing import Any
 from urllib.parse import quote, urlencode
 
 from ._address import Address
+from ._pinned import PinnedTypes
 from ._http import Response
 from .errors import ConditionFailed, DiskFull, NotAttempted, Problem, ProjectionBuilding, RateLimited
 
@@ -37,6 +38,7 @@ class Options:
     fixed: bool
     session_reads: bool
     record_decisions: bool
+    pinned: PinnedTypes
 
 
 @dataclass(slots=True)

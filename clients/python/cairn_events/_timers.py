@@ -68,6 +68,7 @@ class Timers(Appends):
 
     async def _set_timer(self, new: NewTimer, key: str, replaces: str | None = None) -> TimerSet:
         form = traced_timer(timer_form(new, None, self._form), current_trace())
+        self._caller.options.pinned.check_conditions(form["conditions"])
         if replaces is not None:
             form["replaces"] = replaces
         request = Request("/v1/append", "POST", encode(form).encode(), {"Idempotency-Key": key or new_id()}, position=highest(new.conditions),

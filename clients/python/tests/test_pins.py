@@ -32,3 +32,12 @@ class Pins(unittest.TestCase):
                 list(pool.map(lambda _: early.append("order-1", Event("Charged", 7)), range(64)))
             with Cairn(url, token="", schemas={"Charged": 1}) as cents:
                 self.assertEqual([700] * 65, [event.data for event in cents.read("order-1")])
+
+    def test_pinned_types_only(self) -> None:
+        """The shared cases cover the other calls."""
+        self.assertRaisesRegex(ValueError, "schemas must list", Cairn, "unix:/unused", pinned_types_only=True)
+        nearest = 'the nearest pinned type is "LoanReturned"'
+        with Cairn("unix:/unused", schemas={"LoanOpened": 1, "LoanReturned": 1, "MemberJoined": 1}, pinned_types_only=True, retry_for=0) as cairn:
+            self.assertRaisesRegex(ValueError, nearest, cairn.count, type="LoanReturnd")
+            self.assertRaisesRegex(ValueError, nearest, cairn.define_process, "remind", key="loan", begins="LoanReturnd")
+            self.assertRaisesRegex(ValueError, nearest, cairn.define_process, "remind", key="loan", begins="LoanOpened", hears="LoanReturnd")

@@ -9,6 +9,7 @@ export function appendBody(cluster, writes, circumstances) {
     const events = keyed ? tagged(settles, writes.events) : answering(settles, writes.events);
     const timers = writes.timers.map((timer) => timerBody(cluster, timer, writes.events, circumstances));
     const checked = [...conditions, ...timers.flatMap((timer) => timer.conditions ?? [])];
+    cluster.settings.pinned.checkConditions(checked);
     const positions = checked.map((condition) => ("after" in condition ? part(condition.after).position : 0));
     return {
         append: {

@@ -41,6 +41,13 @@ export interface Options {
      * applications write later versions.
      */
     schemas?: Readonly<Record<string, number>>;
+    /**
+     * Rejects event types that `schemas` does not list, so that a misspelt type is neither stored nor searched for. It applies
+     * to appends, conditions, timers, filters and queries, and to the events that a workflow waits for or appends besides the
+     * results of its steps. The `InvalidRequest` names the nearest listed type. With this option, `schemas` lists a type that
+     * has no schema with version 0.
+     */
+    pinnedTypesOnly?: boolean;
     /** Disables discovery, so that the client uses only `nodes`, in the given order. */
     fixed?: boolean;
     /**

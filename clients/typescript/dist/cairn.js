@@ -17,6 +17,7 @@ import { checkNames, invalid } from "./names.js";
 import { noLaterEventsIn, unlessConditions } from "./newtimer.js";
 import { address } from "./nodes.js";
 import { checkOptions } from "./options.js";
+import { PinnedTypes } from "./pinned.js";
 import { define, work } from "./process.js";
 import { processCommand } from "./processcommands.js";
 import { processStatus } from "./processstatus.js";
@@ -44,6 +45,7 @@ export class Client {
                 "token",
                 "ca",
                 "schemas",
+                "pinnedTypesOnly",
                 "fixed",
                 "sessionReads",
                 "recordDecisions",
@@ -52,7 +54,12 @@ export class Client {
             ]);
         const options = { ...platform.defaults(), ...(typeof given === "string" ? { nodes: given } : given) };
         const { token = "", schemas = {}, fixed = false, attemptTimeout = 3_000, retryFor = 30_000 } = options;
-        const { sessionReads = false, recordDecisions = false } = options;
+        const { sessionReads = false, recordDecisions = false, pinnedTypesOnly = false } = options;
+        if (pinnedTypesOnly && Object.keys(schemas).length === 0)
+            throw new TypeError("schemas must list the application's event types, because pinnedTypesOnly rejects all others");
+        const pinned = new PinnedTypes(pinnedTypesOnly ? Object.keys(schemas) : []);
+        const withVersion = Object.entries(schemas).filter(([, version]) => version !== 0); // nodes get only real versions
+        const versions = pinnedTypesOnly ? Object.fromEntries(withVersion) : schemas;
         const nodes = [options.nodes ?? []].flat().map((node) => {
             const base = address(node);
             if (base === undefined)
@@ -61,7 +68,7 @@ export class Client {
         });
         if (nodes.length === 0)
             throw new TypeError("nodes: at least one address is needed");
-        this.#cluster = new Cluster({ nodes, token, schemas, fixed, sessionReads, recordDecisions, attemptTimeout, retryFor }, platform.transport(options.ca));
+        this.#cluster = new Cluster({ nodes, token, schemas: versions, pinned, fixed, sessionReads, recordDecisions, attemptTimeout, retryFor }, platform.transport(options.ca));
         this.#platform = platform;
         this.#appends = new Appends(this.#cluster);
     }
@@ -116,6 +123,7 @@ export class Client {
         });
         const untouched = options.noLaterEvents ? noLaterEventsIn(append.events, new Set()) : [];
         const ofTimer = [...untouched, ...unlessConditions(options.unless, stream)];
+        this.#cluster.settings.pinned.checkConditions(ofTimer);
         const more = ofTimer.length > 0 && { conditions: [...all, ...ofTimer] };
         return { append: { ...append, ...more }, key, place, signal, settles, decided };
     }
@@ -214,7 +222,7 @@ export class Client {
             const all = { ...what, ...more };
             for (const given of [what, all])
                 checkOptions("read", given, [...filterNames, "projection", "row", "after", ...readOptionNames]);
-            return new Found(this.#events("/v1/events", all, { ...filterOf(all), ...rowOf(all) }));
+            return new Found(this.#events("/v1/events", all, { ...filterOf(this.#cluster, all), ...rowOf(all) }));
         }
         checkOptions("read", more, ["from", ...readOptionNames]);
         return new FoundInStream(this.#events(`${streamPath(what)}/events`, more, { from: more.from }));
@@ -225,7 +233,9 @@ export class Client {
      */
     query(items, options = {}) {
         checkOptions("query", options, ["after", ...readOptionNames]);
-        return new Found(this.#events("/v1/query", options, {}, { query: queryOf(items) }));
+        const query = queryOf(items);
+        this.#cluster.settings.pinned.checkQuery(query);
+        return new Found(this.#events("/v1/query", options, {}, { query }));
     }
     #events(path, options, parameters, body) {
         const { limit, raw } = options;
@@ -303,7 +313,7 @@ export class Client {
      * `process`, which also creates the definition but does not return.
      */
     defineProcess(name, options) {
-        return define(this, name, options);
+        return define(this, this.#cluster, name, options);
     }
     /**
      * Runs a worker for a durable workflow (process), with one instance per tag such as `order:7`. Each step's result is

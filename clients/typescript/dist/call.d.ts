@@ -1,6 +1,7 @@
 import type { Problem } from "./errors.js";
 import type { History, Parted } from "./history.js";
 import type { Nodes } from "./nodes.js";
+import type { PinnedTypes } from "./pinned.js";
 import type { Refusal } from "./refusal.js";
 import type { Transport } from "./transport.js";
 /** A request to the cluster, which is retried on other nodes until one serves it. */
@@ -65,6 +66,7 @@ export interface Settings {
     readonly recordDecisions: boolean;
     readonly token: string | (() => string | Promise<string>);
     readonly schemas: Readonly<Record<string, number>>;
+    readonly pinned: PinnedTypes;
     readonly attemptTimeout: number;
     readonly retryFor: number;
 }

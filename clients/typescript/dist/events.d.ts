@@ -87,7 +87,7 @@ export declare function readCall(cluster: Cluster, path: string, options: ReadOp
 /** Returns the pinned schema versions as values of the `schema` parameter. */
 export declare function schemasOf(cluster: Cluster, raw?: boolean): string[];
 /** Returns the query parameters of a filter. An empty name is rejected, because omitting it would select all events. */
-export declare function filterOf({ category, streamPrefix, type, tag, correlationId, causationId }: Filter): object;
+export declare function filterOf(cluster: Cluster, filter: Filter): object;
 export declare function rowOf({ projection, row }: OfRow): object;
 /** Normalizes a query, which may be given as an array of items. */
 export declare function queryOf(given: readonly api.QueryItem[] | api.Query): api.Query;

@@ -28,10 +28,12 @@ export function schemasOf(cluster, raw) {
     return raw ? [] : Object.entries(cluster.settings.schemas).map(([type, number]) => `${type}:${number}`);
 }
 /** Returns the query parameters of a filter. An empty name is rejected, because omitting it would select all events. */
-export function filterOf({ category, streamPrefix, type, tag, correlationId, causationId }) {
+export function filterOf(cluster, filter) {
+    const { category, streamPrefix, type, tag, correlationId, causationId } = filter;
     for (const [name, value] of Object.entries({ category, type, tag, correlationId, causationId }))
         if ([value].flat().includes(""))
             throw invalid(`${name} can't be "": is a variable empty?`);
+    cluster.settings.pinned.check(type);
     return { category, stream_prefix: streamPrefix, type, tag, correlation_id: correlationId, causation_id: causationId };
 }
 export function rowOf({ projection, row }) {

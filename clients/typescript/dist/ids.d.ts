@@ -12,5 +12,5 @@ export declare function reactionId(event: {
     stream: string;
     id: string;
 }, name: string, n?: number): Promise<string>;
-/** Fills in each event's default stream, pinned schema version and trace context, and its ID if `ids` is true. */
-export declare function complete({ settings: { schemas }, nodes }: Cluster, events: readonly NewEvent[], stream: string | undefined, ids: boolean): api.NewStreamEvent[];
+/** Checks each event's type, and fills in its default stream, pinned schema version and trace context, and its ID if `ids` is true. */
+export declare function complete({ settings: { schemas, pinned }, nodes }: Cluster, events: readonly NewEvent[], stream: string | undefined, ids: boolean): api.NewStreamEvent[];

@@ -24,13 +24,14 @@ export async function reactionId(event, name, n = 0) {
         .replaceAll("/", "_")
         .replace("=", "");
 }
-/** Fills in each event's default stream, pinned schema version and trace context, and its ID if `ids` is true. */
-export function complete({ settings: { schemas }, nodes }, events, stream, ids) {
+/** Checks each event's type, and fills in its default stream, pinned schema version and trace context, and its ID if `ids` is true. */
+export function complete({ settings: { schemas, pinned }, nodes }, events, stream, ids) {
     const trace = nodes.clusterVersion >= traceVersion ? currentTrace() : {};
     return events.map((event) => {
         const to = event.stream ?? stream;
         if (to === undefined)
             throw new TypeError(`the event ${event.type} has no stream`);
+        pinned.check(event.type);
         const id = event.id ?? (ids ? newId() : undefined);
         const schema = event.schema ?? schemas[event.type];
         return {

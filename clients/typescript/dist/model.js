@@ -42,6 +42,7 @@ export class Model {
     #query;
     signal;
     constructor(cluster, streams, query, signal) {
+        cluster.settings.pinned.checkQuery(query);
         this.#cluster = cluster;
         this.#versions = new Map(streams.map((stream) => [stream, 0]));
         this.#query = query;

@@ -35,7 +35,7 @@ interface Client {
     work<E extends AnyEvent>(group: string, handle: Handler<E>, options: WorkOptions<E>): Promise<never>;
 }
 /** Creates or updates the consumer group that delivers the events of the processes. */
-export declare function define<B extends AnyEvent, H extends AnyEvent>(cairn: Client, name: string, options: ProcessOptions<B, H>): Promise<void>;
+export declare function define<B extends AnyEvent, H extends AnyEvent>(cairn: Client, cluster: Cluster, name: string, options: ProcessOptions<B, H>): Promise<void>;
 export declare function work<B extends AnyEvent, H extends AnyEvent, A extends AnyEvent>(cairn: Client, cluster: Cluster, name: string, run: (p: Process<B, H, A>) => unknown, options: ProcessOptions<B, H>): Promise<never>;
 export declare function workerOf<B extends AnyEvent, H extends AnyEvent, A extends AnyEvent>(name: string, run: (p: Process<B, H, A>) => unknown, options: ProcessOptions<B, H>): Worker;
 export {};

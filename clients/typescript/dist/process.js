@@ -1,6 +1,6 @@
 import { mayStillSucceed } from "./answers.js";
 import { pause } from "./attempt.js";
-import { Forbidden, NotFound } from "./errors.js";
+import { Forbidden, InvalidRequest, NotFound } from "./errors.js";
 import { schemasOf } from "./events.js";
 import { complete } from "./ids.js";
 import { parse, stringify } from "./json.js";
@@ -9,14 +9,15 @@ import { evaluateIn } from "./processdecide.js";
 import { Run } from "./processrun.js";
 import { Ways } from "./processways.js";
 import { withQuery } from "./reading.js";
-import { noteSettled } from "./settling.js";
+import { noteSettled, Park } from "./settling.js";
 import { currentTrace } from "./trace.js";
 import { newId } from "./uuid.js";
 import { workerOptionNames } from "./work.js";
 const pathOf = (name) => `/v1/processes/${encodeURIComponent(name)}`;
 /** Creates or updates the consumer group that delivers the events of the processes. */
-export async function define(cairn, name, options) {
+export async function define(cairn, cluster, name, options) {
     const definition = definitionOf(name, options);
+    cluster.settings.pinned.check([definition.begins, ...(definition.hears ?? [])]);
     const before = await cairn.group(name).catch((error) => {
         // This lookup is optional. If a required permission is missing, the request that defines the process fails instead.
         if (error instanceof NotFound || error instanceof Forbidden)
@@ -35,7 +36,7 @@ export async function define(cairn, name, options) {
 }
 export async function work(cairn, cluster, name, run, options) {
     const worker = workerOf(name, run, options);
-    await define(cairn, name, options);
+    await define(cairn, cluster, name, options);
     const path = pathOf(name);
     const handle = async (_, delivery) => {
         const report = (what) => send(cluster, `${path}/report`, delivery, what);
@@ -64,6 +65,13 @@ function definitionOf(name, options) {
 }
 /** Reports a workflow's progress to a node. It retries through outages, because a step whose result is lost would run again. */
 async function send(cluster, path, { fence, log, signal: lost }, report) {
+    try {
+        cluster.settings.pinned.check(report.waits?.for);
+    }
+    catch (cause) {
+        // A retry would reach the same wait.
+        throw cause instanceof InvalidRequest ? new Park(cause.document.detail, { cause }) : cause;
+    }
     // A step may complete after the worker has stopped. Its result still gets one attempt.
     const signal = report.did && lost.aborted ? AbortSignal.timeout(cluster.settings.attemptTimeout) : lost;
     const also = report.did?.also && complete(cluster, report.did.also, undefined, false);

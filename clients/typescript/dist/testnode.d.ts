@@ -11,6 +11,6 @@ export interface TestCairn extends Cairn, AsyncDisposable {
  * `CAIRN_NODE` and `CAIRN_TOKEN`, so a test cannot reach another cluster. `definitions` is a folder that is first applied to
  * the node with `cairn apply`.
  */
-export declare function startCairn({ definitions, ...options }?: Pick<Options, "schemas" | "attemptTimeout" | "retryFor"> & {
+export declare function startCairn({ definitions, ...options }?: Pick<Options, "schemas" | "pinnedTypesOnly" | "attemptTimeout" | "retryFor"> & {
     definitions?: string | undefined;
 }): Promise<TestCairn>;

@@ -60,6 +60,7 @@ import { checkNames, invalid } from "./names.js";
 import { type NewTimer, noLaterEventsIn, type TimerChange, type Unless, unlessConditions } from "./newtimer.js";
 import { address } from "./nodes.js";
 import { checkOptions } from "./options.js";
+import { PinnedTypes } from "./pinned.js";
 import { define, type ProcessOptions, work } from "./process.js";
 import type { Process } from "./processapi.js";
 import { processCommand, type RerunOptions, type StepVerdict } from "./processcommands.js";
@@ -130,6 +131,13 @@ export interface Options {
    * applications write later versions.
    */
   schemas?: Readonly<Record<string, number>>;
+  /**
+   * Rejects event types that `schemas` does not list, so that a misspelt type is neither stored nor searched for. It applies
+   * to appends, conditions, timers, filters and queries, and to the events that a workflow waits for or appends besides the
+   * results of its steps. The `InvalidRequest` names the nearest listed type. With this option, `schemas` lists a type that
+   * has no schema with version 0.
+   */
+  pinnedTypesOnly?: boolean;
   /** Disables discovery, so that the client uses only `nodes`, in the given order. */
   fixed?: boolean;
   /**
@@ -217,6 +225,7 @@ export abstract class Client<Events extends AnyEvent = AnyEvent> {
         "token",
         "ca",
         "schemas",
+        "pinnedTypesOnly",
         "fixed",
         "sessionReads",
         "recordDecisions",
@@ -225,7 +234,14 @@ export abstract class Client<Events extends AnyEvent = AnyEvent> {
       ]);
     const options = { ...platform.defaults(), ...(typeof given === "string" ? { nodes: given } : given) };
     const { token = "", schemas = {}, fixed = false, attemptTimeout = 3_000, retryFor = 30_000 } = options;
-    const { sessionReads = false, recordDecisions = false } = options;
+    const { sessionReads = false, recordDecisions = false, pinnedTypesOnly = false } = options;
+    if (pinnedTypesOnly && Object.keys(schemas).length === 0)
+      throw new TypeError(
+        "schemas must list the application's event types, because pinnedTypesOnly rejects all others",
+      );
+    const pinned = new PinnedTypes(pinnedTypesOnly ? Object.keys(schemas) : []);
+    const withVersion = Object.entries(schemas).filter(([, version]) => version !== 0); // nodes get only real versions
+    const versions = pinnedTypesOnly ? Object.fromEntries(withVersion) : schemas;
     const nodes = [options.nodes ?? []].flat().map((node) => {
       const base = address(node);
       if (base === undefined) throw new TypeError(`${node} is not an address such as http://127.0.0.1:7010`);
@@ -233,7 +249,7 @@ export abstract class Client<Events extends AnyEvent = AnyEvent> {
     });
     if (nodes.length === 0) throw new TypeError("nodes: at least one address is needed");
     this.#cluster = new Cluster(
-      { nodes, token, schemas, fixed, sessionReads, recordDecisions, attemptTimeout, retryFor },
+      { nodes, token, schemas: versions, pinned, fixed, sessionReads, recordDecisions, attemptTimeout, retryFor },
       platform.transport(options.ca),
     );
     this.#platform = platform;
@@ -306,6 +322,7 @@ export abstract class Client<Events extends AnyEvent = AnyEvent> {
     });
     const untouched = options.noLaterEvents ? noLaterEventsIn(append.events, new Set()) : [];
     const ofTimer = [...untouched, ...unlessConditions(options.unless, stream)];
+    this.#cluster.settings.pinned.checkConditions(ofTimer);
     const more = ofTimer.length > 0 && { conditions: [...all, ...ofTimer] };
     return { append: { ...append, ...more }, key, place, signal, settles, decided };
   }
@@ -482,7 +499,7 @@ export abstract class Client<Events extends AnyEvent = AnyEvent> {
       const all = { ...what, ...more };
       for (const given of [what, all])
         checkOptions("read", given, [...filterNames, "projection", "row", "after", ...readOptionNames]);
-      return new Found(this.#events("/v1/events", all, { ...filterOf(all), ...rowOf(all) }));
+      return new Found(this.#events("/v1/events", all, { ...filterOf(this.#cluster, all), ...rowOf(all) }));
     }
     checkOptions("read", more, ["from", ...readOptionNames]);
     return new FoundInStream(this.#events(`${streamPath(what)}/events`, more, { from: more.from }));
@@ -497,7 +514,9 @@ export abstract class Client<Events extends AnyEvent = AnyEvent> {
     options: ReadOptions & { after?: Place } = {},
   ): Found<Recorded<E>> {
     checkOptions("query", options, ["after", ...readOptionNames]);
-    return new Found(this.#events("/v1/query", options, {}, { query: queryOf(items) }));
+    const query = queryOf(items);
+    this.#cluster.settings.pinned.checkQuery(query);
+    return new Found(this.#events("/v1/query", options, {}, { query }));
   }
 
   #events<E extends AnyEvent>(
@@ -605,7 +624,7 @@ export abstract class Client<Events extends AnyEvent = AnyEvent> {
     name: string,
     options: ProcessOptions<B, H>,
   ): Promise<void> {
-    return define(this, name, options);
+    return define(this, this.#cluster, name, options);
   }
 
   /**

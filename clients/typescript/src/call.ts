@@ -2,6 +2,7 @@
 import type { Problem } from "./errors.js";
 import type { History, Parted } from "./history.js";
 import type { Nodes } from "./nodes.js";
+import type { PinnedTypes } from "./pinned.js";
 import type { Refusal } from "./refusal.js";
 import type { Transport } from "./transport.js";
 
@@ -80,6 +81,7 @@ export interface Settings {
   readonly recordDecisions: boolean;
   readonly token: string | (() => string | Promise<string>);
   readonly schemas: Readonly<Record<string, number>>;
+  readonly pinned: PinnedTypes;
   readonly attemptTimeout: number;
   readonly retryFor: number;
 }

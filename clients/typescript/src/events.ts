@@ -116,9 +116,11 @@ export function schemasOf(cluster: Cluster, raw?: boolean): string[] {
 }
 
 /** Returns the query parameters of a filter. An empty name is rejected, because omitting it would select all events. */
-export function filterOf({ category, streamPrefix, type, tag, correlationId, causationId }: Filter): object {
+export function filterOf(cluster: Cluster, filter: Filter): object {
+  const { category, streamPrefix, type, tag, correlationId, causationId } = filter;
   for (const [name, value] of Object.entries({ category, type, tag, correlationId, causationId }))
     if ([value].flat().includes("")) throw invalid(`${name} can't be "": is a variable empty?`);
+  cluster.settings.pinned.check(type);
   return { category, stream_prefix: streamPrefix, type, tag, correlation_id: correlationId, causation_id: causationId };
 }
 

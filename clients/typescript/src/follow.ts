@@ -131,11 +131,13 @@ class Subscription {
     const parameters = { follow: true, raw: options.raw || undefined, schema: schemasOf(cluster, options.raw) };
     if (options.query && [...filterNames, "stream" as const].some((name) => options[name] !== undefined))
       throw new TypeError("follow: a query cannot be combined with another filter");
-    this.#body = options.query && stringify({ query: queryOf(options.query) });
+    const query = options.query && queryOf(options.query);
+    cluster.settings.pinned.checkQuery(query);
+    this.#body = query && stringify({ query });
     const acrossStreams = options.query ? "/v1/query" : "/v1/events";
     const path = options.stream === undefined ? acrossStreams : `${streamPath(options.stream)}/events`;
     checkNames(path);
-    this.#path = withQuery(path, { ...parameters, from: options.from, ...filterOf(options) });
+    this.#path = withQuery(path, { ...parameters, from: options.from, ...filterOf(cluster, options) });
     this.#retries = this.#newRetries();
     this.#followers = followersOf(cluster);
     this.#followers?.join(this.#release);

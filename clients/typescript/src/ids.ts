@@ -29,9 +29,9 @@ export async function reactionId(event: { stream: string; id: string }, name: st
     .replace("=", "");
 }
 
-/** Fills in each event's default stream, pinned schema version and trace context, and its ID if `ids` is true. */
+/** Checks each event's type, and fills in its default stream, pinned schema version and trace context, and its ID if `ids` is true. */
 export function complete(
-  { settings: { schemas }, nodes }: Cluster,
+  { settings: { schemas, pinned }, nodes }: Cluster,
   events: readonly NewEvent[],
   stream: string | undefined,
   ids: boolean,
@@ -40,6 +40,7 @@ export function complete(
   return events.map((event) => {
     const to = event.stream ?? stream;
     if (to === undefined) throw new TypeError(`the event ${event.type} has no stream`);
+    pinned.check(event.type);
     const id = event.id ?? (ids ? newId() : undefined);
     const schema = event.schema ?? schemas[event.type];
     return {

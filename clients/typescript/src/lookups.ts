@@ -91,7 +91,7 @@ export async function countEvents(cluster: Cluster, options: CountOptions): Prom
   checkOptions("count", options, [...filterNames, "fromTime", "toTime", "parts", "signal"]);
   const { fromTime, toTime, parts = 1, signal } = options;
   return send(cluster, {
-    path: withQuery("/v1/counts", { ...filterOf(options), from_time: fromTime, to_time: toTime, parts }),
+    path: withQuery("/v1/counts", { ...filterOf(cluster, options), from_time: fromTime, to_time: toTime, parts }),
     signal,
   });
 }

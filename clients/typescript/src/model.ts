@@ -69,6 +69,7 @@ export class Model {
     query: api.Query | undefined,
     signal: AbortSignal | undefined,
   ) {
+    cluster.settings.pinned.checkQuery(query);
     this.#cluster = cluster;
     this.#versions = new Map(streams.map((stream) => [stream, 0]));
     this.#query = query;

@@ -2,7 +2,7 @@ import { mayStillSucceed } from "./answers.js";
 import type * as api from "./api.js";
 import { pause } from "./attempt.js";
 import type { Cluster } from "./cluster.js";
-import { Forbidden, NotFound } from "./errors.js";
+import { Forbidden, InvalidRequest, NotFound } from "./errors.js";
 import { type AnyEvent, type NewEvent, type Recorded, schemasOf } from "./events.js";
 import { complete } from "./ids.js";
 import { parse, stringify } from "./json.js";
@@ -12,7 +12,7 @@ import { evaluateIn } from "./processdecide.js";
 import { Run, type Worker } from "./processrun.js";
 import { Ways } from "./processways.js";
 import { withQuery } from "./reading.js";
-import { type Delivery, noteSettled } from "./settling.js";
+import { type Delivery, noteSettled, Park } from "./settling.js";
 import { currentTrace } from "./trace.js";
 import { newId } from "./uuid.js";
 import { type Handler, type WorkOptions, workerOptionNames } from "./work.js";
@@ -58,10 +58,12 @@ const pathOf = (name: string) => `/v1/processes/${encodeURIComponent(name)}`;
 /** Creates or updates the consumer group that delivers the events of the processes. */
 export async function define<B extends AnyEvent, H extends AnyEvent>(
   cairn: Client,
+  cluster: Cluster,
   name: string,
   options: ProcessOptions<B, H>,
 ): Promise<void> {
   const definition = definitionOf(name, options);
+  cluster.settings.pinned.check([definition.begins, ...(definition.hears ?? [])]);
   const before = await cairn.group(name).catch((error: unknown) => {
     // This lookup is optional. If a required permission is missing, the request that defines the process fails instead.
     if (error instanceof NotFound || error instanceof Forbidden) return undefined;
@@ -87,7 +89,7 @@ export async function work<B extends AnyEvent, H extends AnyEvent, A extends Any
   options: ProcessOptions<B, H>,
 ): Promise<never> {
   const worker = workerOf(name, run, options);
-  await define(cairn, name, options);
+  await define(cairn, cluster, name, options);
   const path = pathOf(name);
   const handle = async (_: Recorded, delivery: Delivery) => {
     const report = (what: api.ProcessReport) => send(cluster, `${path}/report`, delivery, what);
@@ -136,6 +138,12 @@ async function send(
   { fence, log, signal: lost }: Delivery,
   report: api.ProcessReport,
 ): Promise<api.ProcessReply> {
+  try {
+    cluster.settings.pinned.check(report.waits?.for);
+  } catch (cause) {
+    // A retry would reach the same wait.
+    throw cause instanceof InvalidRequest ? new Park(cause.document.detail, { cause }) : cause;
+  }
   // A step may complete after the worker has stopped. Its result still gets one attempt.
   const signal = report.did && lost.aborted ? AbortSignal.timeout(cluster.settings.attemptTimeout) : lost;
   const also = report.did?.also && complete(cluster, report.did.also as NewEvent[], undefined, false);

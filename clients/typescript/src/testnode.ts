@@ -24,7 +24,7 @@ const script = 'echo "$CAIRN_NODE"; exec cat';
 export async function startCairn({
   definitions,
   ...options
-}: Pick<Options, "schemas" | "attemptTimeout" | "retryFor"> & {
+}: Pick<Options, "schemas" | "pinnedTypesOnly" | "attemptTimeout" | "retryFor"> & {
   definitions?: string | undefined;
 } = {}): Promise<TestCairn> {
   const binary = await cairnBinary();

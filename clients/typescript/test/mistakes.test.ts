@@ -272,3 +272,15 @@ test("after a lost response, a conflict is final only if no deletion can undo it
     await assert.rejects(cairn.append("b-1", { type: "B" }, { conditions: [{ stream, version: 0 }] }), { code });
   }
 });
+
+// The shared cases cover the other calls.
+test("pinnedTypesOnly checks counts and workflow definitions", async () => {
+  const options = { nodes: "unix:/unused", pinnedTypesOnly: true, retryFor: 0 };
+  assert.throws(() => new Cairn(options), /schemas must list/);
+  using cairn = new Cairn({ ...options, schemas: { LoanOpened: 1, LoanReturned: 1, MemberJoined: 1 } });
+  const nearest = /the nearest pinned type is "LoanReturned"/;
+  await assert.rejects(cairn.count({ type: "LoanReturnd" }), nearest);
+  await assert.rejects(cairn.defineProcess("remind", { key: "loan", begins: "LoanReturnd" }), nearest);
+  const hearing = { key: "loan", begins: "LoanOpened", hears: ["LoanReturnd"] };
+  await assert.rejects(cairn.defineProcess("remind", hearing), nearest);
+});
