@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/signal"
@@ -15,7 +16,7 @@ import (
 	"cairn/server"
 )
 
-// NewDev returns the command that runs a local cluster. It calls run to create a copy with other commands.
+// NewDev returns the command that runs a local cluster. It calls run to create a copy or apply a folder with other commands.
 func NewDev(a *cli.App, run Runner) *cobra.Command {
 	var f devFlags
 	cmd := &cobra.Command{
@@ -31,6 +32,9 @@ for them by default.
 For tests, specify the test command as PROGRAM. It receives the address in CAIRN_NODE. When
 it exits, the node stops and cairn exits with the same code.
 
+--apply releases a definitions folder, as 'cairn apply --yes' does, before PROGRAM starts or the
+address is printed. If the release fails, the nodes stop.
+
 --from starts one node with a copy of existing data: a backup or its tar file, an archive (a
 directory or s3://BUCKET/PREFIX), the output of 'cairn export --full', or the data directory of
 a stopped node. '-' reads a tar file or an export from stdin. The source is only read.
@@ -43,6 +47,7 @@ with or without --from.`,
 		Example: `  cairn dev
   cairn dev --data ./data
   cairn dev --single -- go test ./...
+  cairn dev --single --apply definitions -- npm start
   cairn dev --from /backup/orders
   cairn dev --from acme.ndjson --data ./acme`,
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -56,27 +61,32 @@ with or without --from.`,
 			defer stop()
 			f.program = args
 			if f.from != "" || f.dir != "" && holdsCopy(f.dir) {
+				if f.definitions != "" {
+					return cli.Usagef(cmd, "--apply does not work on a copy; start the copy, and then run 'cairn apply'")
+				}
 				return devCopy(ctx, a, run, f)
 			}
-			return devPlain(ctx, a, f)
+			return devPlain(ctx, a, run, f)
 		},
 	}
 	cmd.Flags().StringVar(&f.dir, "data", "", "keep the data in this directory (default: a temporary one, deleted on exit)")
 	cmd.Flags().BoolVar(&f.single, "single", false, "start one node on a free port, for tests")
 	cmd.Flags().StringVar(&f.from, "from", "", "open a copy of this backup, archive, export or stopped node, with work paused")
-	cli.RequireValues(cmd.Flags(), "data", "from")
+	cmd.Flags().StringVar(&f.definitions, "apply", "", "release this definitions folder once the nodes are ready")
+	cli.RequireValues(cmd.Flags(), "data", "from", "apply")
 	return cmd
 }
 
 // devFlags holds the flags and arguments of 'cairn dev'.
 type devFlags struct {
-	dir, from string
-	single    bool
-	program   []string
+	dir, from   string
+	definitions string
+	single      bool
+	program     []string
 }
 
 // devPlain runs a cluster whose log began empty.
-func devPlain(ctx context.Context, a *cli.App, f devFlags) error {
+func devPlain(ctx context.Context, a *cli.App, run Runner, f devFlags) error {
 	a.SlowShutdown.Store(true)
 	kept := f.dir != ""
 	if kept {
@@ -91,15 +101,42 @@ func devPlain(ctx context.Context, a *cli.App, f devFlags) error {
 	if !kept {
 		defer os.RemoveAll(dir)
 	}
+	serve := func(ctx context.Context, up func(urls []string)) error { return devServe(ctx, a, run, f, dir, up) }
 	switch {
 	case len(f.program) > 0:
 		return devProgram(ctx, a, f.program, func(ctx context.Context, up func(variables ...string)) error {
-			return server.DevSingle(ctx, a.Version, dir, a.Stderr, func(url string) { up("CAIRN_NODE=" + url) })
+			return serve(ctx, func(urls []string) { up("CAIRN_NODE=" + urls[0]) })
 		})
 	case f.single:
-		return server.DevSingle(ctx, a.Version, dir, a.Stderr, func(url string) { fmt.Fprintln(a.Stdout, url) })
+		return serve(ctx, func(urls []string) { fmt.Fprintln(a.Stdout, urls[0]) })
 	}
-	return dev(ctx, a, dir, kept)
+	return dev(ctx, a, dir, kept, serve)
+}
+
+// devServe runs one or three nodes in dir until ctx is done. It calls up when they are ready and have the definitions of --apply.
+func devServe(ctx context.Context, a *cli.App, run Runner, f devFlags, dir string, up func(urls []string)) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	var applyErr error
+	ready := func(urls []string) {
+		if f.definitions != "" {
+			// The plan goes to stderr, because stdout belongs to the program or the address.
+			applyErr = run(ctx, []string{"apply", "--node", urls[0], "--file", f.definitions, "--yes", "-o", "text"}, nil, a.Stderr, a.Stderr)
+			if applyErr != nil {
+				stop()
+				return
+			}
+			fmt.Fprintf(a.Stderr, "the web UI is at %s/ui/\n", urls[0])
+		}
+		up(urls)
+	}
+	var err error
+	if f.single {
+		err = server.DevSingle(ctx, a.Version, dir, a.Stderr, func(url string) { ready([]string{url}) })
+	} else {
+		err = server.Dev(ctx, a.Version, dir, a.Stderr, ready)
+	}
+	return errors.Join(applyErr, err)
 }
 
 // devDirectory creates dir and returns its absolute path. If dir is empty, it creates a temporary directory.
@@ -114,13 +151,13 @@ func devDirectory(dir string) (string, error) {
 	return dir, os.MkdirAll(dir, 0o700)
 }
 
-func dev(ctx context.Context, a *cli.App, dir string, kept bool) error {
+func dev(ctx context.Context, a *cli.App, dir string, kept bool, serve func(context.Context, func(urls []string)) error) error {
 	fate := "will be deleted"
 	if kept {
 		fate = "are kept"
 	}
 	fmt.Fprintf(a.Stderr, "starting three nodes; data and logs are in %s\n", dir)
-	err := server.Dev(ctx, a.Version, dir, a.Stderr, func(urls []string) {
+	err := serve(ctx, func(urls []string) {
 		fmt.Fprintf(a.Stdout, firstSteps, strings.Join(urls, "\n  "), os.Args[0], urls[1], fate)
 	})
 	if err == nil {
