@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Checks examples/booking and its tutorial, docs/web-app.md: style, types and tests, and that no booking is lost or doubled
-# when the leader of three nodes is killed. CAIRN_BIN may name a folder with cairn-node and cairn.
+# when the leader of three nodes is killed. It also checks the style of the TypeScript starter.
+# CAIRN_BIN may name a folder with cairn-node and cairn.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 source scripts/tools.bash
@@ -19,6 +20,7 @@ diff -u - src/events.ts <<<"$committed_types" || {
   exit 1
 }
 npm run lint
+(cd ../starter && ../booking/node_modules/.bin/biome check --error-on-warnings) # internal/promises compiles and runs it
 npm test
 cairn projection test definitions
 

@@ -20,6 +20,7 @@ cd clients/python
 unset PYTHONDONTWRITEBYTECODE # or each process would compile the frameworks again
 mypy --cache-dir "$tools/mypy" cairn_events tests make_types.py
 MYPYPATH=. mypy --cache-dir "$tools/mypy" --strict ../../bench/faults ../../jepsen-lite/apps/app.py ../../jepsen-lite/releases/app/bank.py
+MYPYPATH=. mypy --cache-dir "$tools/mypy" --strict ../../examples/starter/python # internal/promises runs it
 "$pyright"
 "$python" -m unittest
 

@@ -95,3 +95,23 @@ func TestDev_Usage(t *testing.T) {
 		}
 	}
 }
+
+// The program starts only after the folder has been released, and not at all if the release fails.
+func TestDev_Apply(t *testing.T) {
+	const program = `curl -sf "$CAIRN_NODE/v1/projections/account" >/dev/null && echo released || echo missing`
+	for folder, want := range map[string]struct {
+		code int
+		out  string
+	}{
+		"../../examples/starter/definitions":  {0, "released\n"},
+		filepath.Join(t.TempDir(), "missing"): {1, ""},
+	} {
+		code, out, errs := offlineRun(t.Context(), "dev", "--single", "--apply", folder, "--", "sh", "-c", program)
+		if code != want.code || out != want.out {
+			t.Errorf("--apply %s: exit code %d and output %q, want %d and %q: %s", folder, code, out, want.code, want.out, errs)
+		}
+	}
+	if code, _, errs := offlineRun(t.Context(), "dev", "--from", t.TempDir(), "--apply", "definitions"); code != 2 {
+		t.Errorf("--apply on a copy: exit code %d, want 2: %s", code, errs)
+	}
+}

@@ -1,0 +1,3 @@
+name: payout
+key: payout
+begins: PayoutRequested
