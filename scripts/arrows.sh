@@ -61,7 +61,7 @@ allowed() {
       httpapi/appends httpapi/decisions httpapi/groups httpapi/projections httpapi/proofs httpapi/reads httpapi/processes httpapi/releases httpapi/removals httpapi/timers httpapi/tokens ;;
     server/node) echo "$core" snapshot/datadir cluster feature httpapi proof client ;;
     server) echo event internal log snapshot snapshot/datadir cluster server/node ;;
-    cmd) echo "$core" bench jepsen-lite snapshot/datadir client client/process proof cluster feature server ;;
+    cmd) echo "$core" bench jepsen-lite snapshot/datadir client client/process clients proof cluster feature server ;;
     jepsen-lite/sim) echo "$core" client cluster feature server/node jepsen-lite ;;
     jepsen-lite) echo event internal log client client/api client/process proof fsm/access fsm/projection cluster feature/archive feature/backup feature/offline ;; # the checkers fold the log themselves
     bench) echo client client/process event internal fsm/access ;; # how nodes are started, and how the first token is made

@@ -47,8 +47,8 @@ func addCommands(a *cli.App, root *cobra.Command) {
 		commands []*cobra.Command
 	}{
 		{"Write and read events:", []*cobra.Command{events.NewAppend(a), events.NewRead(a), events.NewTail(a), projections.NewState(a), projections.NewSQL(a), stream, log}},
-		{"Define rules and process events:", []*cobra.Command{apply, projection, projections.NewSchema(a), groups, work.NewProcess(a), work.NewTimer(a), ui.NewMCP(a)}},
-		{"Run a cluster:", []*cobra.Command{node.NewDev(a, runNested), ui.NewUI(a), clusterTopic, nodeTopic, access.NewToken(a), storage.NewBackup(a), storage.NewRestore(a)}},
+		{"Define rules and process events:", []*cobra.Command{node.NewInit(a), apply, projection, projections.NewSchema(a), groups, work.NewProcess(a), work.NewTimer(a), ui.NewMCP(a)}},
+		{"Run a cluster:", []*cobra.Command{node.NewDev(a, runNested), clusterTopic, nodeTopic, access.NewToken(a), storage.NewBackup(a), storage.NewRestore(a)}},
 		{"Help:", []*cobra.Command{newMan(a)}},
 	} {
 		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title})
@@ -63,7 +63,7 @@ func addCommands(a *cli.App, root *cobra.Command) {
 		below(a, log, events.NewFind, events.NewTrace, importer.NewImport, events.NewExport, events.NewErase, events.NewOffboard, storage.NewVerify, storage.NewReceipt),
 		below(a, projection, projections.NewMirror),
 		below(a, groups, work.NewWork),
-		below(a, clusterTopic, access.NewContext, access.NewLogin, access.NewLogout, access.NewCert, work.NewResume, cluster.NewTop, cluster.NewBench),
+		below(a, clusterTopic, access.NewContext, access.NewLogin, access.NewLogout, access.NewCert, work.NewResume, ui.NewUI, cluster.NewTop, cluster.NewBench),
 		below(a, nodeTopic, node.NewServe, storage.NewCheck, storage.NewRepair, storage.NewRebuild, storage.NewRecover, storage.NewDump),
 	))
 }

@@ -72,8 +72,9 @@ code is 0 on success, 1 on an error, 2 on a usage error, and 3 if an append was 
 because it conflicts with events in the log.
 
 Some commands have a short name, which the manual uses: 'cairn erase' is 'cairn log erase'.
-Others are apply, delete, expire, export, find, import, mirror, recover, verify, why and work.`,
-		Example: `  cairn dev                # start a cluster on this machine
+Others are apply, delete, expire, export, find, import, mirror, recover, ui, verify, why and work.`,
+		Example: `  cairn init bank --language python    # write a new application
+  cairn dev                            # start a cluster on this machine
   cairn append account-42 --type FundsDeposited --data '{"amount":100}'
   cairn read account-42
   cairn cluster status`,

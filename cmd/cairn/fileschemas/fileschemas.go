@@ -1,6 +1,6 @@
-// Package fileschemas holds JSON Schemas for the files of a definition folder, for 'cairn schema editor'. They describe the
-// structure of a file, but not its expressions, and Cairn itself does not validate with them. 'make generate' derives them from
-// the OpenAPI document. The package is safe for concurrent use.
+// Package fileschemas holds JSON Schemas for the files of a definition folder, for 'cairn schema editor' and 'cairn init'. They
+// describe the structure of a file, but not its expressions, and Cairn itself does not validate with them. 'make generate'
+// derives them from the OpenAPI document. The package is safe for concurrent use.
 package fileschemas
 
 import (
@@ -27,19 +27,40 @@ var patterns = map[string]string{
 	"test.json":       "**/*.test.{yaml,yml}",
 }
 
-// Write stores the schemas below the definition folder dir. It returns a glob for the described files by the path of each schema.
-func Write(dir string) (map[string]string, error) {
-	globs := map[string]string{}
-	for name, pattern := range patterns {
+// Files returns the schemas for the definition folder dir by their slash-separated paths.
+func Files(dir string) (map[string][]byte, error) {
+	schemas := map[string][]byte{}
+	for name := range patterns {
 		content, err := files.ReadFile("json/" + name)
 		if err != nil {
 			return nil, err
 		}
-		file := filepath.Join(dir, Folder, name)
-		if err := textfile.WritePublic(file, content); err != nil {
+		schemas[pathOf(dir, name)] = content
+	}
+	return schemas, nil
+}
+
+// Globs returns a glob for the described files by the path of each schema.
+func Globs(dir string) map[string]string {
+	globs := map[string]string{}
+	for name, pattern := range patterns {
+		globs[pathOf(dir, name)] = path.Join(filepath.ToSlash(dir), pattern)
+	}
+	return globs
+}
+
+func pathOf(dir, name string) string { return filepath.ToSlash(filepath.Join(dir, Folder, name)) }
+
+// Write stores the schemas below the definition folder dir, and returns their [Globs].
+func Write(dir string) (map[string]string, error) {
+	schemas, err := Files(dir)
+	if err != nil {
+		return nil, err
+	}
+	for file, content := range schemas {
+		if err := textfile.WritePublic(filepath.FromSlash(file), content); err != nil {
 			return nil, err
 		}
-		globs[filepath.ToSlash(file)] = path.Join(filepath.ToSlash(dir), pattern)
 	}
-	return globs, nil
+	return Globs(dir), nil
 }

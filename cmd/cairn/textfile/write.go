@@ -18,6 +18,22 @@ func WritePublic(file string, content []byte) error {
 	return os.Chmod(file, 0o644)
 }
 
+// CreatePublic is like [WritePublic], but fails if the file exists. It leaves no partial file behind.
+func CreatePublic(file string, content []byte) error {
+	if err := makePublicDir(filepath.Dir(file)); err != nil {
+		return err
+	}
+	created, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = created.Write(content)
+	if err = errors.Join(err, created.Chmod(0o644), created.Close()); err != nil {
+		return errors.Join(err, os.Remove(file))
+	}
+	return nil
+}
+
 // makePublicDir keeps the permissions of the directories that exist.
 func makePublicDir(dir string) error {
 	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) || dir == filepath.Dir(dir) {

@@ -1,0 +1,62 @@
+package node
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/starter"
+	"cairn/cmd/cairn/words"
+)
+
+// NewInit returns the command that writes a new application.
+func NewInit(a *cli.App) *cobra.Command {
+	var language string
+	cmd := &cobra.Command{
+		Use:   "init DIRECTORY --language LANGUAGE",
+		Short: "Write a new application in Python, TypeScript or Go",
+		Long: `Write a small, working application to start from, and print the commands that test and run it.
+It has a definitions folder, a pinned client, a guard, a list, a workflow with its worker, and
+tests. Cairn's client is included, so it needs no package registry.
+
+The command creates DIRECTORY if necessary. If one of the files exists, it writes nothing. It
+contacts no node.`,
+		Example: `  cairn init bank --language python
+  cairn init . --language go`,
+		Args: cli.ExactArgs(1, "a directory"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if !slices.Contains(starter.Languages, language) {
+				return cli.Usagef(cmd, "set --language to python, typescript or go")
+			}
+			return writeStarter(a, filepath.Clean(args[0]), language)
+		},
+	}
+	cmd.Flags().StringVar(&language, "language", "", "python, typescript or go")
+	return cmd
+}
+
+// initResult is the JSON output of 'cairn init'. The paths are relative to the directory, in which the commands also run.
+type initResult struct {
+	Directory string   `json:"directory"`
+	Files     []string `json:"files"`
+	Commands  []string `json:"commands"`
+}
+
+func writeStarter(a *cli.App, dir, language string) error {
+	files, err := starter.New(language)
+	if err != nil {
+		return err
+	}
+	if err := files.Write(dir); err != nil {
+		return err
+	}
+	result := initResult{Directory: dir, Files: files.Paths(), Commands: files.Commands()}
+	steps := result.Commands
+	if dir != "." {
+		steps = append([]string{"cd " + words.Printable(words.ShellQuote(dir))}, steps...)
+	}
+	return a.PrintDone(result, "Wrote the application, which its README.md describes. To test and run it:\n\n  %s\n", strings.Join(steps, "\n  "))
+}
