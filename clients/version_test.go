@@ -20,18 +20,18 @@ func TestVersion(t *testing.T) {
 		inJSON  = `"name": "cairn-events",\s+"version": "(.*)"`
 	)
 	for file, pattern := range map[string]string{
-		"python/pyproject.toml":                 `(?m)^version = "(.*)"$`,
-		"python/README.md":                      inWheel,
-		"typescript/package.json":               inJSON,
-		"typescript/package-lock.json":          inJSON,
-		"../examples/booking/package-lock.json": inJSON,
-		"../examples/emmett/package-lock.json":  inJSON,
-		"../docs/start.md":                      inWheel,
-		"../deploy/chart/Chart.yaml":            `(?m)^(?:version|appVersion): (.*)$`,
-		"../deploy/kubernetes.yaml":             `image: cairn:(.*)`,
-		"../docs/kubernetes.md":                 `example/cairn:([0-9.]+)`,
-		"../README.md":                          `This is version ([0-9.]+[0-9])`,
-		"../CHANGELOG.md":                       `(?s)\A.*?\n## ([0-9.]+)`,
+		"python/pyproject.toml":                       `(?m)^version = "(.*)"$`,
+		"python/README.md":                            inWheel,
+		"typescript/package.json":                     inJSON,
+		"typescript/package-lock.json":                inJSON,
+		"../examples/booking/package-lock.json":       inJSON,
+		"../examples/emmett/package-lock.json":        inJSON,
+		"../examples/starter/python/requirements.txt": inWheel,
+		"../deploy/chart/Chart.yaml":                  `(?m)^(?:version|appVersion): (.*)$`,
+		"../deploy/kubernetes.yaml":                   `image: cairn:(.*)`,
+		"../docs/kubernetes.md":                       `example/cairn:([0-9.]+)`,
+		"../README.md":                                `This is version ([0-9.]+[0-9])`,
+		"../CHANGELOG.md":                             `(?s)\A.*?\n## ([0-9.]+)`,
 	} {
 		found := regexp.MustCompile(pattern).FindAllStringSubmatch(read(t, file), -1)
 		if len(found) == 0 {

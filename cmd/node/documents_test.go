@@ -40,7 +40,6 @@ var elsewhere = []struct{ command, by string }{
 	{"cairn restore /backup/archive --data ./before", "TestUndoDeletion, because it needs an archive and a moment"},
 	{"cairn erase 5 6", "TestUndoDeletion, because it needs the positions of the deleted events"},
 	{"cairn cluster prepare ", "TestDeploy and the tests of cmd/cairn, because it needs machines"},
-	{"go mod ", "TestFirstProgram of internal/promises"},
 }
 
 // before maps a documented command to the setup that the surrounding prose describes.
@@ -57,7 +56,6 @@ var before = map[string]string{
 
 // slowPages take several seconds each.
 var slowPages = []string{
-	"start.md",
 	"projections.md", "backup.md",
 	"personal-data.md",
 	"security.md", "examples-account-README.md",
@@ -160,7 +158,6 @@ func readPage(t *testing.T, name, text string) *page {
 	for _, m := range shownEvent.FindAllStringSubmatch(text, -1) {
 		p.said = append(p.said, `"type":"`+m[1]+`"`, `"data":`+m[2]) // without a terminal, the output is JSON
 	}
-	skipped := false // another test covers the previous shell block
 	// A definition is saved where the page shows it, so that an earlier 'cairn apply' does not find it.
 	var saving strings.Builder
 	for _, m := range fence.FindAllStringSubmatch(text, -1) {
@@ -172,9 +169,6 @@ func readPage(t *testing.T, name, text string) *page {
 		if file := inFolder.FindStringSubmatch(block); file != nil {
 			fmt.Fprintf(&saving, "mkdir -p %s\ncat >%s <<'END'\n%sEND\n", filepath.Dir(file[1]), file[1], block)
 		}
-		if kind == "text" && name == "start.md" && !skipped { // what the first program prints
-			p.said = append(p.said, strings.TrimSuffix(block, "\n"))
-		}
 		if kind != "sh" {
 			if line := aCommand.FindString(block); line != "" && kind == "" {
 				t.Errorf("%s: nobody types %q…: its block is not called sh", name, line)
@@ -183,11 +177,9 @@ func readPage(t *testing.T, name, text string) *page {
 		}
 		if by := runsElsewhere(t, name, text, block); by != "" {
 			line, _, _ := strings.Cut(block, "\n")
-			skipped = true
 			t.Logf("%s: not typed here: %s … (by %s)", name, line, by)
 			continue
 		}
-		skipped = false
 		p.lines.WriteString(saving.String())
 		saving.Reset()
 		p.lines.WriteString(strings.ReplaceAll(block, "bin/cairn", "cairn"))
@@ -206,6 +198,9 @@ func runsElsewhere(t *testing.T, name, text, block string) string {
 	}
 	if name == "kubernetes.md" {
 		return "scripts/kubernetes.sh"
+	}
+	if name == "start.md" { // its commands run an application in each language
+		return "TestFirstProgram of internal/promises"
 	}
 	if name == "web-app.md" { // its commands need the running example
 		return "scripts/booking.sh"
@@ -254,13 +249,8 @@ func (p *page) run(t *testing.T, c *group) {
 		"/run/cairn", "run", "/etc/cairn", "run", "/backup/", "run/",
 	)
 	script = places.Replace(script)
-	work := dir
-	if p.name == "start.md" { // the page tells the reader to use a new directory
-		work, script = filepath.Join(dir, "bank"), strings.Replace(script, "mkdir bank", "mkdir -p bank", 1)
-		must(t, os.Mkdir(work, 0o700))
-	}
 	for name, text := range p.files {
-		must(t, os.WriteFile(filepath.Join(work, name), []byte(places.Replace(text)), 0o600))
+		must(t, os.WriteFile(filepath.Join(dir, name), []byte(places.Replace(text)), 0o600))
 	}
 	for _, host := range foreign.FindAllString(script, -1) {
 		if !strings.HasPrefix(host, "127.0.0.1:") {
