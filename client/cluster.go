@@ -157,7 +157,7 @@ func (c *Client) Remove(ctx context.Context, id string) error {
 
 // RemoveServer permanently removes a member from the cluster and returns its server ID. name is a node ID or a server
 // ID. A node that rejoins with an empty disk gets a new server ID; its node ID then selects the old, dead server. Once a server
-// has been removed, only the server ID removes a running successor. See [Client.Resize] for error handling.
+// has been removed, only the server ID removes a successor. See [Client.Resize] for error handling.
 func (c *Client) RemoveServer(ctx context.Context, name string) (server string, err error) {
 	a, err := c.administer(ctx, &call{method: http.MethodDelete, target: "/v1/cluster/members/" + url.PathEscape(name)})
 	if err != nil {

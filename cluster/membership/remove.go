@@ -42,7 +42,7 @@ type removeCall struct {
 // its vote may be needed until then. The recorded removal is final: every later leader removes the server from the Raft
 // configuration. After an *UnknownError the removal may have been recorded.
 //
-// name is a server ID or a node ID. Once a server has been removed, its node ID no longer selects a live server.
+// name is a server ID or a node ID. Once a server has been removed, its node ID no longer selects another server.
 func (m *Membership) Remove(ctx context.Context, name string) (server string, err error) {
 	m.removals.Add(1)
 	defer m.removals.Add(-1)
@@ -54,7 +54,7 @@ func (m *Membership) Remove(ctx context.Context, name string) (server string, er
 			}
 		}
 		// The leader checks this too, unless it runs an older release.
-		if err := m.checkNotRepeated(ctx, name, server); err != nil {
+		if err := m.checkNotRepeated(name, server); err != nil {
 			return err
 		}
 		return atLeader(ctx, m, "remove", removeCall{askerOf(ctx), server, name}, m.removeHere)
@@ -110,29 +110,17 @@ func (m *Membership) findRemoved(name string) string {
 	return ""
 }
 
-// checkNotRepeated rejects the removal of a live server by a node ID under which the log already records a removal. Such a
-// request may repeat that removal or ask for a new one, and only a server ID shows which. Reporting success without a
-// change would be wrong too, because the caller might then stop a node that still votes.
-func (m *Membership) checkNotRepeated(ctx context.Context, name, server string) error {
+// checkNotRepeated rejects the removal of another server by a node ID under which the log already records a removal. Such a
+// request may repeat that removal or ask for a new one, and only a server ID shows which. That holds for a dead server too,
+// because it may only be restarting. Reporting success without a change would be wrong, because the caller might then stop
+// a node that still votes.
+func (m *Membership) checkNotRepeated(name, server string) error {
 	earlier := m.findRemoved(name)
-	if name == server || earlier == "" || !m.mayBeRunning(ctx, server) {
+	if name == server || earlier == "" || m.deps.Log.Removed(server) {
 		return nil
 	}
 	return wire.NotPossible("%s has already been removed as server %s, and has rejoined since; nothing was changed. "+
-		"To remove the running server too, specify its server ID: cairn cluster remove %s", name, earlier, server)
-}
-
-// mayBeRunning reports whether a server that has not been removed responds, or is alive in gossip and may only be slow.
-func (m *Membership) mayBeRunning(ctx context.Context, server string) bool {
-	addr, ok := m.removable()[server]
-	if !ok {
-		return false
-	}
-	if len(m.askAll(ctx, map[string]string{server: addr}, m.tune.call)) > 0 {
-		return true
-	}
-	i, known := m.roster.get(server)
-	return known && i.alive && !m.lastAnswer(server).gone
+		"To remove the new server too, specify its server ID: cairn cluster remove %s", name, earlier, server)
 }
 
 // removeHere executes a removal request on the leader.
@@ -146,7 +134,7 @@ func (m *Membership) removeHere(ctx context.Context, call removeCall) error {
 		return err
 	}
 	// The node that resolved the name may not have applied a concurrent removal yet.
-	if err := m.checkNotRepeated(ctx, cmp.Or(call.Name, call.ID), id); err != nil {
+	if err := m.checkNotRepeated(cmp.Or(call.Name, call.ID), id); err != nil {
 		return err
 	}
 	if err := m.mayRemove(ctx, Servers(r), id); err != nil {

@@ -187,7 +187,7 @@ func TestRemove_TheDeadServerOfANode(t *testing.T) {
 	expectFatal(t, servers[1], ErrRemoved)
 }
 
-// A removal that is repeated after the node has rejoined spares the new server, until that is dead too. The first server has
+// A removal that is repeated after the node has rejoined spares the new server, even if that is stopped. The first server has
 // the ID of an early release, which equals its node ID.
 func TestRemove_RepeatedAfterRejoin(t *testing.T) {
 	t.Parallel()
@@ -215,14 +215,15 @@ func TestRemove_RepeatedAfterRejoin(t *testing.T) {
 	board.mute(second.raftAddr, false)
 
 	second.stop(t, false)
-	for range 2 {
-		if server, err := awaitLeader(t, nodes).Remove(t.Context(), "d"); err != nil || server != "d~2" {
-			t.Errorf("remove the dead node: %q, %v, want d~2", server, err)
+	expectNameReused(t, nodes, "d", "d~2")
+	for _, name := range []string{"d~2", "d"} {
+		if server, err := awaitLeader(t, nodes).Remove(t.Context(), name); err != nil || server != "d~2" {
+			t.Errorf("remove %s: %q, %v, want d~2", name, server, err)
 		}
 	}
 }
 
-// expectNameReused checks that no node removes the live server by its node ID, and that the error names the server ID.
+// expectNameReused checks that no node removes the new server by its node ID, and that the error names the server ID.
 func expectNameReused(t *testing.T, nodes []*member, name, live string) {
 	t.Helper()
 	check := func(how string, err error) {

@@ -105,7 +105,7 @@ func (s *Service) Routes() []request.Route {
 			Method: "DELETE", Path: "/v1/cluster/members/{id}", Handle: s.removeMember, Authorize: request.MayAdminister, Traits: request.Writes,
 			ID: "removeMember", Summary: "Permanently remove a node from the cluster",
 			Description: "Accepts a node ID or a Raft server ID. If the node lost its disk and rejoined, its node ID refers to the old, dead server. " +
-				"Once a server has been removed, its node ID no longer removes a live server, so repeating a request is safe: " +
+				"Once a server has been removed, its node ID no longer removes another server, so repeating a request is safe: " +
 				"the response is then `cluster-conflict`, and names the server ID to use instead.",
 			Responses: []request.Response{{Status: 204, Text: "The node is removed.", Headers: "Cairn-Server"}},
 		},

@@ -86,11 +86,10 @@ reuse the machine, start the node with an empty one. A node that lost its disk a
 is listed twice, and its ID selects the dead server. You can also specify a server ID, which
 'cairn cluster status -o json' shows.
 
-Repeating a removal that has succeeded is safe: if the node has rejoined and is running,
-the command fails and changes nothing. To remove that node again, add --live or specify its
-server ID. A rejoined node that is stopped counts as dead and is removed, so a script should
-pass the server ID. After a failure, retry with the server ID that the message names, because
-the leader may have dropped the dead server by itself.`,
+Repeating a removal that has succeeded is safe: if the node has rejoined since, the command
+fails and changes nothing. To remove that node again, specify its server ID, or add --live if
+it is running. After a failure, retry with the server ID that the message names, because the
+leader may have dropped the dead server by itself.`,
 		Example: `  cairn cluster remove node-3
   cairn cluster remove node-3~5f3a01bc`,
 		Args: cli.ExactArgs(1, "the id of one member; 'cairn cluster status' lists them"),
