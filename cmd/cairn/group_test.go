@@ -28,7 +28,7 @@ func TestGroup(t *testing.T) {
 	if out := n.ok(t, file, "group", "put", "-f", "-", "-o", "text"); !strings.Contains(out, "events after position 2 ") || !strings.Contains(out, "audit is active") {
 		t.Errorf("got %s", out)
 	}
-	ok("GROUP    STATE   UNDER WAY  WAITING  PARKED  OLDEST\naudit    active          0        0       0  -\nbilling  active          0        2       0  2026-01-02T03:04:03Z\n", "group", "list")
+	ok("GROUP    STATE   UNDER WAY  WAITING  RETRYING  PARKED  OLDEST\naudit    active          0        0         0       0  -\nbilling  active          0        2         0       0  2026-01-02T03:04:03Z\n", "group", "list")
 	ok("is paused", "group", "pause", "mailer")
 	ok("mailer   paused", "group", "list")
 	ok("delivers events again", "group", "resume", "mailer")

@@ -326,6 +326,8 @@ func TestTimerCancel_WakesProcess(t *testing.T) {
 func TestProcessList_Backlog(t *testing.T) {
 	t.Parallel()
 	n := newProcessNode(t)
+	var ahead atomic.Int64
+	n.Now = func() int64 { return time.Now().UnixNano() + ahead.Load() }
 	stop := n.work(n.fulfil())
 	n.place(7)
 	n.place(8)
@@ -336,7 +338,9 @@ func TestProcessList_Backlog(t *testing.T) {
 	list := n.says("workflow list fulfil")
 	n.expect(list, "order:7", "has received Paid, which no worker has handled yet")
 	n.expect(list, "order:8", "waits for Paid")
-	n.expect(n.says("workflow list"), "fulfil: events have awaited a worker since")
+	ahead.Add(int64(2 * time.Minute))
+	n.expect(n.says("workflow list"), "fulfil: no worker is running")
+	n.expect(n.says("group list"), "fulfil", "without a worker")
 
 	leased, err := n.client.Lease(t.Context(), "fulfil", client.LeaseOptions{Wait: time.Minute})
 	if err != nil || len(leased) != 1 {
@@ -345,6 +349,12 @@ func TestProcessList_Backlog(t *testing.T) {
 	if err := n.client.Settle(t.Context(), leased[0], client.RetryIn(time.Hour, "other code")); err != nil {
 		t.Fatal(err)
 	}
-	n.expect(n.says("workflow list"), "fulfil: retrying 1 workflow")
+	ahead.Add(int64(2 * time.Minute))
+	list = n.says("workflow list")
+	n.expect(list, "fulfil: retrying 1 workflow, next order:7 (other code)")
+	n.expectNo(list, "worker") // the only event awaits its retry
+	n.expectNo(n.says("group list"), "worker")
+	n.says("group pause fulfil")
+	n.expect(n.says("workflow list"), "its group is paused")
 	n.expectNo(n.says("workflow list --parked"), "retrying")
 }

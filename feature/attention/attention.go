@@ -57,7 +57,9 @@ type Findings struct {
 
 // worst lists the entry kinds in display order, most severe first. Paused groups come last because pausing is
 // deliberate.
-var worst = []string{api.AttentionTask, api.AttentionNoWorker, api.AttentionParked, api.AttentionStopped, api.AttentionFailed, api.AttentionPaused}
+var worst = []string{
+	api.AttentionTask, api.AttentionNoWorker, api.AttentionParked, api.AttentionRetrying, api.AttentionStopped, api.AttentionFailed, api.AttentionPaused,
+}
 
 // Cursor returns a paging cursor that ascends with the entries of a scan. The causes of one group share a cursor, because
 // their order changes between scans.
@@ -119,8 +121,8 @@ func (s *Scanner) addFailingTasks(ctx context.Context, a *api.Attention) {
 	a.Entries = append(a.Entries, entries...)
 }
 
-// addGroups adds an entry for each paused or unattended consumer group with pending events, and one for each cause of
-// parked events.
+// addGroups adds an entry for each paused or unattended consumer group with pending events, one for each group whose
+// events keep failing, and one for each cause of parked events.
 func (s *Scanner) addGroups(ctx context.Context, a *api.Attention) error {
 	for after, more := "", true; more; {
 		var groups []dispatch.Counted
@@ -145,6 +147,9 @@ func (s *Scanner) addGroups(ctx context.Context, a *api.Attention) error {
 				})
 			}
 
+			if err := s.addRetrying(ctx, a, &groups[i]); err != nil {
+				return err
+			}
 			if g.Parked == 0 {
 				continue
 			}
@@ -156,6 +161,20 @@ func (s *Scanner) addGroups(ctx context.Context, a *api.Attention) error {
 		}
 	}
 	return nil
+}
+
+// addRetrying adds an entry if events of g keep failing.
+func (s *Scanner) addRetrying(ctx context.Context, a *api.Attention, g *dispatch.Counted) error {
+	if g.State.Waiting+g.State.UnderWay == 0 {
+		return nil
+	}
+	return s.InTurn(ctx, func() error {
+		entry, err := dispatch.Retrying(ctx, s.Reads, g.Group)
+		if entry.Events > 0 {
+			a.Entries = append(a.Entries, entry)
+		}
+		return err
+	})
 }
 
 // waitingFor returns why g's pending events are not being delivered (it is paused or has no worker), or "" if neither

@@ -41,8 +41,8 @@ func (s *Service) readAttention(x *request.Exchange) error {
 		if mayWork {
 			return false
 		}
-		// The reason for parking an event may quote event data, so only callers who may list parked events see it.
-		return e.Kind == api.AttentionParked || !x.Caller.MayReadAll()
+		// A worker's reason may quote event data, so only callers who may list parked and delayed events see it.
+		return e.Kind == api.AttentionParked || e.Kind == api.AttentionRetrying || !x.Caller.MayReadAll()
 	}
 	return request.AnswerSorted(x, api.Attention{Held: all.Held}, after, limit, all.Entries, func(e api.AttentionEntry) (any, string) {
 		if hidden(&e) {

@@ -1,12 +1,15 @@
 package admin_test
 
 import (
+	"encoding/json"
+	"fmt"
 	"regexp"
 	"runtime"
 	"strings"
 	"testing"
 	"time"
 
+	"cairn/client/api"
 	"cairn/cluster/membership"
 	"cairn/event"
 	"cairn/httpapi/apitest"
@@ -102,4 +105,70 @@ func TestAttention_Tasks(t *testing.T) {
 	team := ts.Token(t, "team", event.Rights{Read: []string{"cart-*"}})
 	ts.Require()
 	ts.Get("/v1/attention", team).Check(t, 200, `{"entries":[]}`)
+}
+
+// An event that keeps failing is listed after a minute, long before it is parked, and until it is acknowledged or parked.
+func TestAttention_Retrying(t *testing.T) {
+	w := apitest.ServeWork(t, `{}`)
+	pass := func(d time.Duration) { w.Now.Add(int64(d)) }
+	expect := func(when, want string, headers ...string) {
+		t.Helper()
+		w.RequestNode().Decisions.Add(1)
+		var list api.Attention
+		if err := json.Unmarshal([]byte(w.Want(200, w.Get("/v1/attention", headers...)).Body), &list); err != nil {
+			t.Fatal(err)
+		}
+		got := ""
+		for _, e := range list.Entries {
+			got += fmt.Sprintf("%s: %d of %v for %s: %s", e.Kind, e.Events, e.Streams, e.Last.Sub(e.First).Round(time.Second), e.Reason)
+		}
+		if got != want {
+			t.Errorf("%s, the entries are %q, want %q", when, got, want)
+		}
+	}
+	fail := func(reason string) { w.Settled(w.Lease(`{}`)[0], `"result":"retry","reason":"`+reason+`"`) }
+
+	w.AddEvents("postponed")
+	w.Settled(w.Lease(`{}`)[0], `"result":"retry","in":"24h","reason":"not before tomorrow"`)
+	w.AddEvents("failing")
+	fail("timeout")
+	pass(30 * time.Second)
+	fail("timeout")
+	expect("after 30 seconds of failures", "")
+
+	pass(31 * time.Second)
+	fail("a secret")
+	const listed = "retrying: 1 of [failing] for 1m1s: a secret"
+	expect("after a minute of failures", listed)
+	pass(10 * time.Second)
+	expect("while the next attempt is due", listed)
+	attempt := w.Lease(`{}`)[0]
+	expect("during the next attempt", listed)
+	w.Settled(attempt, `"result":"done"`)
+	expect("after a success", "")
+
+	w.AddEvents("busy")
+	w.Settled(w.Lease(`{}`)[0], `"result":"retry","in":"1m","reason":"busy"`)
+	pass(61 * time.Second)
+	w.Settled(w.Lease(`{}`)[0], `"result":"retry","in":"1m","reason":"still busy"`)
+	const requested = "retrying: 1 of [busy] for 1m1s: still busy"
+	expect("after repeated requests for a delay", requested)
+
+	reader := w.Token(t, "reader", event.Rights{Read: []string{"*"}})
+	mailer := w.Token(t, "mailer", event.Rights{Work: []string{"mailer"}})
+	w.Require()
+	expect("for a token that may only read", "", reader)
+	expect("for a worker's token", requested, mailer)
+}
+
+func TestAttention_ParkedIsNotRetrying(t *testing.T) {
+	w := apitest.ServeWork(t, `{"attempts":2}`)
+	w.AddEvents("failing", "failing")
+	for range 2 {
+		w.Settled(w.Lease(`{}`)[0], `"result":"retry","reason":"timeout"`)
+		w.Now.Add(int64(2 * time.Minute))
+	}
+	if a := w.Get("/v1/attention"); !strings.Contains(a.Body, `"kind":"parked"`) || strings.Contains(a.Body, `"kind":"retrying"`) {
+		t.Errorf("after the last attempt, the list is %s, want a parked event and no retried one", a.Body)
+	}
 }

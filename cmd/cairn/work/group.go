@@ -51,7 +51,9 @@ func newGroupList(a *cli.App) *cobra.Command {
 		Use:   "list",
 		Short: "List consumer groups and their backlogs",
 		Long: `List all consumer groups with their counts of in-flight, waiting and parked events, and the
-time of the oldest unacknowledged event.`,
+time of the oldest unacknowledged event. RETRYING counts the waiting events whose next attempt is
+delayed; 'cairn group show' has their errors. A group is without a worker if none has taken its
+deliverable events for a minute.`,
 		Example: `  cairn group list
   cairn group list --output json | jq -r 'select(.parked > 0) | .name'`,
 		Args: cli.NoArgs,
@@ -60,7 +62,7 @@ time of the oldest unacknowledged event.`,
 }
 
 func groupList(ctx context.Context, a *cli.App, c *client.Client) error {
-	t := a.NewTable("GROUP", "STATE", "UNDER WAY", "WAITING", "PARKED", "OLDEST")
+	t := a.NewTable("GROUP", "STATE", "UNDER WAY", "WAITING", "RETRYING", "PARKED", "OLDEST")
 	var warned []client.Group
 	err := cli.AddAll(t, c.Groups(ctx), func(g client.Group) {
 		if len(g.Warnings) > 0 {
@@ -69,12 +71,18 @@ func groupList(ctx context.Context, a *cli.App, c *client.Client) error {
 		state := cli.Styled(stateOfGroup(&g), cli.Green)
 		if g.Held || g.Paused {
 			state.Style = cli.Yellow
+		} else if g.Unattended {
+			state.Style = cli.Red
+		}
+		retrying := cli.Styled(atMost(g.Delayed), cli.Plain)
+		if g.Delayed > 0 {
+			retrying.Style = cli.Yellow
 		}
 		parked := cli.Styled(atMost(g.Parked), cli.Plain)
 		if g.Parked > 0 {
 			parked.Style = cli.Red
 		}
-		t.Add(&g, cli.Styled(g.Name, cli.Cyan), state, atMost(g.UnderWay), atMost(g.Waiting), parked, cli.Styled(words.Time(g.Oldest), cli.Dim))
+		t.Add(&g, cli.Styled(g.Name, cli.Cyan), state, atMost(g.UnderWay), atMost(g.Waiting), retrying, parked, cli.Styled(words.Time(g.Oldest), cli.Dim))
 	})
 	for i := range warned {
 		a.PrintWarnings(warned[i].Name, warned[i].Warnings)
@@ -88,6 +96,8 @@ func stateOfGroup(g *client.Group) string {
 		return "held since a restore"
 	case g.Paused:
 		return "paused"
+	case g.Unattended:
+		return "without a worker"
 	}
 	return "active"
 }

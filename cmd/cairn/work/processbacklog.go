@@ -1,8 +1,11 @@
 package work
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -59,14 +62,21 @@ func (p *processes) received(f *processForm, position uint64) string {
 	return ""
 }
 
-// backlog describes what delays the workflows although it requires no intervention yet, or returns "".
+// backlog describes what delays the workflows although none is parked, or returns "". Like GET /v1/attention, it relies on the node
+// to decide whether a worker is missing, because the count of waiting events includes those that await a retry.
 func (p *processes) backlog() string {
 	var parts []string
 	if len(p.delays) > 0 {
-		parts = append(parts, "retrying "+words.Counted(len(p.delays), "workflow"))
+		next := slices.MinFunc(slices.Collect(maps.Values(p.delays)), func(a, b client.DelayedEvent) int {
+			return cmp.Or(a.Until.Compare(b.Until), cmp.Compare(a.Position, b.Position))
+		})
+		parts = append(parts, fmt.Sprintf("retrying %s, next %s (%s)", words.Counted(len(p.delays), "workflow"),
+			words.Printable(cmp.Or(next.Key, next.Stream)), words.OneLine(cmp.Or(next.Reason, "no reason was given"))))
 	}
-	if g := p.group; g.Waiting > 0 && !g.Oldest.IsZero() {
-		parts = append(parts, "events have awaited a worker since "+g.Oldest.UTC().Format(time.RFC3339))
+	if g := p.group; g.Unattended {
+		parts = append(parts, "no worker is running, and the oldest event is from "+g.Oldest.UTC().Format(time.RFC3339))
+	} else if (g.Paused || g.Held) && g.Waiting > 0 {
+		parts = append(parts, "its group is "+stateOfGroup(g))
 	}
 	if len(parts) == 0 {
 		return ""

@@ -35,7 +35,7 @@ workflow is marked as such until it finishes. 'cairn read' shows the full histor
 after it has finished: for the fulfil workflow of order:71, run 'cairn read fulfil-71'.
 
 Without a name, list the workflows that require manual intervention, across all definitions. A
-note names each definition whose workflows are being retried or await a worker.
+note names each definition whose workflows are being retried, or have had no worker for a minute.
 With --finished, --outcome, --since or --until, list finished workflows instead.
 
 Before or after a rollback, --recorded finds the workflows that the old code will not match:

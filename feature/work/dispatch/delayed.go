@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"math"
+	"time"
 
 	"cairn/client/api"
 	"cairn/event"
@@ -63,20 +64,33 @@ func firstOpen(ctx context.Context, v *fsm.View, def *group.Definition, id group
 }
 
 // reasonOf returns the last reason that a worker of a group gave for an event.
-func reasonOf(ctx context.Context, v *fsm.View, name string, about *event.Event) (reason string, err error) {
+func reasonOf(ctx context.Context, v *fsm.View, name string, about *event.Event) (string, error) {
+	latest, err := failureOf(ctx, v, name, about, true /* latest */)
+	return latest.reason, err
+}
+
+// failure is a worker's report of why it did not acknowledge an event.
+type failure struct {
+	reason string
+	time   time.Time
+}
+
+// failureOf returns the first or the latest failure of an event in a group, or the zero value. It skips erased ones.
+func failureOf(ctx context.Context, v *fsm.View, name string, about *event.Event, latest bool) (found failure, err error) {
 	f := event.Filter{Stream: event.StreamGroupPrefix + name, CausationID: about.ID}
-	err = v.Each(ctx, fsm.Selection{Filter: f, After: about.Position}, func(e *event.Event) (bool, error) {
+	err = v.Each(ctx, fsm.Selection{Filter: f, After: about.Position, Backward: latest}, func(e *event.Event) (bool, error) {
 		if e.Type != event.TypeFailed || e.Erased {
 			return true, nil
 		}
 		var body event.Failed
 		if err := json.Unmarshal(e.Data, &body); err != nil {
-			return true, err
+			return false, err
 		}
-		if body.Position == about.Position { // the causation ID is not enough: IDs are unique only within a stream
-			reason = body.Reason
+		if body.Position != about.Position { // the causation ID is not enough: IDs are unique only within a stream
+			return true, nil
 		}
-		return true, nil
+		found = failure{reason: body.Reason, time: utc(e.Time)}
+		return false, nil
 	})
-	return reason, err
+	return found, err
 }

@@ -30,6 +30,7 @@ export const keyOf = ({ kind, group, projection, node, cause, task }) =>
 export function entryItem(entry, mayAct, retry, changed) {
   if (entry.kind === "stopped") return stopped(entry);
   if (entry.kind === "task") return failingTask(entry);
+  if (entry.kind === "retrying") return retrying(entry);
   if (entry.kind === "failed") return failed(entry);
   return entry.kind === "parked" ? parked(entry, mayAct, retry, changed) : waiting(entry, mayAct, changed);
 }
@@ -137,6 +138,35 @@ function parked(entry, mayAct, retry, changed) {
             done: `${count(events, "event")} of ${group} dropped.`,
           }),
     ],
+  );
+}
+
+/** Renders the events of a group that keep failing, and are not parked yet. @param {Entry} entry */
+function retrying({ group, events, reason = "", streams = [], first = "", last = "", ofProcesses }) {
+  const what = ofProcesses
+    ? count(events, "workflow keeps", "workflows keep")
+    : count(events, "event keeps", "events keep");
+  const others = events - streams.length;
+  return item(
+    false,
+    [
+      h("a", { href: links.group(group), class: "type" }, h("bdi", null, group), `: ${what} failing`),
+      [" ", badge("retrying", "warn")],
+      h("p", { class: "reason" }, long(reason, 2000)),
+      h(
+        "p",
+        { class: "note" },
+        `At ${count(events, "event")} of `,
+        streamLinks(streams),
+        others > 0 && ` and ${number(others)} more`,
+        ". First failure ",
+        h("time", { datetime: first }, distance(first)),
+        ", latest ",
+        h("time", { datetime: last }, distance(last)),
+        ".",
+      ),
+    ],
+    ofProcesses && h("a", { href: links.group(group), class: "button" }, "Open the workflows"),
   );
 }
 

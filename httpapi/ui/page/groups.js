@@ -13,7 +13,7 @@ import { count, distance, number } from "./words.js";
 /**
  * @typedef {{ name: string, match: any, key?: string, lease?: string, attempts?: number, on_failure?: string, history?: boolean,
  *   after: number, cursor: number, paused?: boolean, held?: boolean, under_way: number, waiting: number, parked: number,
- *   oldest?: string, unattended?: boolean, last_worker?: { name: string, time: string }, warnings?: string[],
+ *   delayed?: number, oldest?: string, unattended?: boolean, last_worker?: { name: string, time: string }, warnings?: string[],
  *   instances?: string }} Group instances: the count of its unfinished processes
  */
 
@@ -36,7 +36,7 @@ const marksOf = (group) =>
 
 /** @param {Group} group */
 export function groupRow(group) {
-  const { name, waiting, under_way, parked, oldest } = group;
+  const { name, waiting, under_way, delayed = 0, parked, oldest } = group;
   const instances = group.instances && h("p", { class: "note" }, group.instances);
   return h(
     "tr",
@@ -44,6 +44,7 @@ export function groupRow(group) {
     h("th", { scope: "row" }, h("a", { href: links.group(name) }, h("bdi", null, name)), marksOf(group), instances),
     h("td", { "data-name": "backlog" }, upTo(waiting)),
     h("td", { "data-name": "in flight" }, upTo(under_way)),
+    h("td", { "data-name": "retrying", class: delayed > 0 && "careful" }, upTo(delayed)),
     h("td", { "data-name": "parked", class: parked > 0 && "careful" }, upTo(parked)),
     h("td", { "data-name": "oldest event" }, oldest ? h("time", { datetime: oldest }, distance(oldest)) : null),
   );
@@ -56,7 +57,9 @@ export const groupHead = () =>
     h(
       "tr",
       null,
-      ["Group", "Backlog", "In flight", "Parked", "Oldest event"].map((name) => h("th", { scope: "col" }, name)),
+      ["Group", "Backlog", "In flight", "Retrying", "Parked", "Oldest event"].map((name) =>
+        h("th", { scope: "col" }, name),
+      ),
     ),
   );
 

@@ -125,7 +125,10 @@ export function processView({ root, place, signal, who }, stream, tabs) {
 async function eventsOf(stream, key, who, then, signal) {
   const query = { order: "desc", limit: most, preview: 2000, ...eventsAsOf(then), consistency: "local" };
   /** @type {{ events: Event[], next?: string }} */
-  const own = await ask(path`/v1/streams/${stream}/events`, { query, signal });
+  const own = await ask(path`/v1/streams/${stream}/events`, { query, signal }).catch((error) => {
+    if (error instanceof Problem && error.status === 404) return { events: [] }; // its first step has no outcome yet
+    throw error;
+  });
   const id = stream.slice(categoryOf(stream).length + 1);
   const tag = key?.startsWith("tag:")
     ? `${key.slice("tag:".length)}:${id}`

@@ -46,6 +46,11 @@ function stateOf(process, { kind, name, to, outcome, tone, remark, attempts }) {
 /** @param {Process | undefined} process @param {Span[]} spans @param {string} then "" = now @param {string | false | undefined} idle */
 export function summaryOf(process, spans, then, idle) {
   const [first, last] = [spans[0], spans.findLast(({ kind }) => kind !== "Operator")];
+  if (process && !last) {
+    const { word, tone, text } = standing(process, "The workflow has not completed its first step, and ");
+    const mark = h("p", { class: "buttons" }, badge(word, tone));
+    return h("div", { class: `card ${tone}` }, mark, h("p", { class: "lead" }, text), warnings([idle]));
+  }
   if (!first || !last)
     return h("p", { class: "card" }, then ? "It had not started at that time." : "It has no events.");
   const isOver = last.kind === "End";

@@ -46,7 +46,7 @@ const retryCommand = /, and type cairn (process|workflow) retry .*$/s;
 /** Removes the CLI instructions from the reason of a failed attempt. @param {string} reason */
 export const withoutCommand = (reason) => reason.replace(instructions, "").replace(retryCommand, "");
 
-const beyond = 50; // maximum number of parked processes added from beyond the first page
+const beyond = 50; // maximum number of parked or retrying processes added to the first page of rows
 
 /** @param {import("./groups.js").Group} group */
 export const runsProcesses = ({ name, match }) => (match?.types ?? []).includes(`${name}.Woken`);
@@ -58,11 +58,12 @@ const counted = 100; // maximum number of processes read for a count
 
 /**
  * Counts the unfinished processes of a group, or returns "" if its projection cannot be read. A process that waits has no
- * event in the group's backlog.
- * @param {string} name
+ * event in the group's backlog, and one whose first step keeps failing has no row.
+ * @param {import("./groups.js").Group} group
  * @param {AbortSignal} signal
  */
-export async function countProcesses(name, signal) {
+export async function countProcesses(group, signal) {
+  const { name, delayed = 0, parked } = group;
   const query = { limit: counted, consistency: "local" };
   /** @type {{ rows: { state: State }[], next?: string } | null} */
   const page = await ask(path`/v1/projections/${name}/rows`, { query, signal }).catch((error) => {
@@ -71,8 +72,12 @@ export async function countProcesses(name, signal) {
   });
   if (!page) return "";
   if (page.next) return `More than ${page.rows.length} unfinished`;
-  const waiting = page.rows.filter(({ state }) => state?.waiting).length;
-  return page.rows.length === 0 ? "None unfinished" : `${page.rows.length} unfinished: ${waiting} waiting`;
+  if (delayed + parked > beyond) return "Many are retrying or parked";
+  const all = delayed + parked > 0 ? (await processesOf(group, signal)).running : page.rows;
+  const retrying = all.filter((one) => "again" in one && one.again).length;
+  const waiting = all.filter((one) => one.state?.waiting && !("again" in one && one.again)).length;
+  if (all.length === 0) return "None unfinished";
+  return `${all.length} unfinished: ${waiting} waiting${retrying > 0 ? `, ${retrying} retrying` : ""}`;
 }
 
 /**
@@ -116,16 +121,19 @@ export async function processesOf({ name, key = "", unattended, paused, held, pa
     events("delayed"),
     wholeList("cancellations", (paging) => read(path`/v1/processes/${name}/cancellations`, paging)),
   ]);
-  if (next && !only) {
-    const streams = new Set(
-      parked.flatMap(({ key: tag }) => (tag ? [`${name}-${tag.slice(tag.indexOf(":") + 1)}`] : [])),
-    );
-    const later = [...streams].filter((stream) => !rows.some((/** @type {Process} */ row) => row.key === stream));
-    const found = await Promise.all(
-      later.slice(0, beyond).map((stream) => read(path`/v1/projections/${name}/rows/${stream}`, {})),
-    );
-    rows.push(...found.filter((row) => row.key));
-  }
+  /** Returns the row of a process that the first page lacks, or {} if it has finished. @param {string} stream */
+  const rowOf = async (stream) => {
+    const row = next && !only ? await read(path`/v1/projections/${name}/rows/${stream}`, {}) : {};
+    return !row.key && (await isMissing(stream, consistency, signal)) ? { key: stream, state: unrecorded } : row;
+  };
+  const troubled = new Set(
+    [...parked, ...delayed].flatMap(({ key: tag }) => (tag ? [`${name}-${tag.slice(tag.indexOf(":") + 1)}`] : [])),
+  );
+  const unlisted = [...troubled].filter(
+    (stream) => (!only || stream === only) && !rows.some((/** @type {Process} */ row) => row.key === stream),
+  );
+  const found = await Promise.all(unlisted.slice(0, beyond).map(rowOf));
+  rows.push(...found.filter((row) => row.key));
   /** @type {Process[]} */
   const running = rows
     .filter((/** @type {Process} */ row) => !only || row.key === only)
@@ -167,7 +175,24 @@ export async function processesOf({ name, key = "", unattended, paused, held, pa
       Number(b.needs !== undefined) - Number(a.needs !== undefined) ||
       Number(Boolean(b.again)) - Number(Boolean(a.again)),
   );
-  return { running, more: next !== undefined };
+  return { running, more: next !== undefined || unlisted.length > beyond };
+}
+
+/** The state of a process whose first step has no outcome yet, so that it has neither a stream nor a row. @type {State} */
+const unrecorded = { begun: "", since: "", steps: 0 };
+
+/**
+ * Reports whether a stream is known not to exist.
+ * @param {string} stream @param {string | null} consistency @param {AbortSignal | undefined} signal
+ */
+async function isMissing(stream, consistency, signal) {
+  try {
+    await ask(path`/v1/streams/${stream}/events`, { query: { limit: 1, preview: 1, consistency }, signal });
+    return false;
+  } catch (error) {
+    if (error instanceof Problem && [403, 404].includes(error.status)) return error.status === 404;
+    throw error;
+  }
 }
 
 /** Reports whether a projection row describes a process. @param {any} state */
@@ -256,7 +281,7 @@ export function processRow(process, group, mayAct, changed) {
       process.cancelled && h("p", null, `It was cancelled: ${process.cancelled}`),
       h("p", { class: "note" }, did.length > 0 ? `Earlier steps: ${did.join(", ")}` : count(steps, "step")),
     ),
-    h("td", null, h("time", { datetime: since, title: exactly(since) }, distance(since))),
+    h("td", null, since && h("time", { datetime: since, title: exactly(since) }, distance(since))),
     mayAct &&
       h(
         "td",

@@ -8,7 +8,7 @@ import { h, show } from "./dom.js";
 import { complaint } from "./later.js";
 import { categoryOf } from "./named.js";
 import { processView } from "./process.js";
-import { isProcess } from "./processes.js";
+import { isProcess, processOf, runsProcesses } from "./processes.js";
 import { projectionsOf, rowsNamed } from "./related.js";
 import { mayAdminister } from "./rights.js";
 import { newestOfRow, ofRow, ofStream, stepsWanted, withRow } from "./steps.js";
@@ -70,12 +70,16 @@ async function rowsOf(name, who, then, signal) {
 
 /**
  * Whether a stream belongs to a workflow. It checks the first event, because finished workflows have no row.
+ * A workflow whose first step keeps failing has no event either, so only its group knows it.
  * @param {string} name @param {AbortSignal} signal
  */
 async function beginsProcess(name, signal) {
   const query = { limit: 1, preview: 1, consistency: "local" };
   const page = await ask(path`/v1/streams/${name}/events`, { query, signal }).catch(noneIfRefused);
-  return ["Begun", "Ended"].some((type) => page?.events[0]?.type === `${categoryOf(name)}.${type}`);
+  if (page) return ["Begun", "Ended"].some((type) => page.events[0]?.type === `${categoryOf(name)}.${type}`);
+  const local = { query: { consistency: "local" }, signal };
+  const group = await ask(path`/v1/groups/${categoryOf(name)}`, local).catch(noneIfRefused);
+  return Boolean(group && runsProcesses(group) && (await processOf(group, name, signal).catch(noneIfRefused)));
 }
 
 /** @param {import("./main.js").Frame} frame @param {string} name @param {Rows[number] | undefined} row @param {import("./dom.js").Child} tabs */

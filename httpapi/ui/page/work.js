@@ -17,7 +17,7 @@ import { renew } from "./renew.js";
 import { Retries, retryItem } from "./retrying.js";
 import { mayAdminister, mayDefine, mayListGroups, mayReadAll, mayWorkFor } from "./rights.js";
 import { timerRow } from "./timers.js";
-import { distance } from "./words.js";
+import { count, distance } from "./words.js";
 
 /** @typedef {import("./groups.js").Group} Group */
 
@@ -25,6 +25,8 @@ import { distance } from "./words.js";
 const retries = new Retries();
 
 const countedGroups = 20; // maximum number of groups whose processes are counted, because each takes a request
+
+const firstTimers = 5; // timers shown until the user asks for more, because pending timers are normal
 
 /** @param {Group} group */
 const nameOf = (group) => group.name;
@@ -50,6 +52,8 @@ export function work({ root, place, signal, who, title }) {
   const groups = h("tbody", { class: "loading" });
   const timers = h("tbody");
   const noTimers = h("p", { class: "note" });
+  const allTimers = h("button", { type: "button", class: "quiet", hidden: true, click: unfold }, "Show more timers");
+  let shownTimers = firstTimers;
   const side = h("aside", { "aria-label": only ? "Group" : "Event" });
   const back = (event > 0 || only) && h("a", { class: "back", href: to(["work"]) }, "← Work");
   const causes = h("ol", { class: "parked", "aria-labelledby": "parked" });
@@ -78,7 +82,7 @@ export function work({ root, place, signal, who, title }) {
     { class: "then" },
     inProgress,
     list,
-    mayAdminister(who) && [h("h2", null, "Timers"), noTimers, h("table", { class: "lines timers" }, timers)],
+    mayAdminister(who) && [h("h2", null, "Timers"), noTimers, h("table", { class: "lines timers" }, timers), allTimers],
   );
   show(root, now, side, then);
   const details = h("div");
@@ -117,7 +121,7 @@ export function work({ root, place, signal, who, title }) {
       renew(groups, found.groups, nameOf, groupRow);
       renew(
         timers,
-        found.timers,
+        found.timers.slice(0, shownTimers),
         (timer) => timer.id,
         (timer) => timerRow(timer, turn),
       );
@@ -143,6 +147,11 @@ export function work({ root, place, signal, who, title }) {
     }
   }
 
+  function unfold() {
+    shownTimers = Number.POSITIVE_INFINITY;
+    turn();
+  }
+
   /** @param {import("./attention.js").Entry} entry */
   function retry(entry) {
     retries.add(entry).then(turn);
@@ -156,7 +165,7 @@ export function work({ root, place, signal, who, title }) {
   }
 
   /** Updates the empty-state messages and the banner for held work. @param {Found} found */
-  function say({ groups, held: isHeld, all, entries, parked, more, timers, moreTimers }) {
+  function say({ groups, shown, held: isHeld, all, entries, parked, more, timers, moreTimers }) {
     const none = mayListGroups(who)
       ? `There are no groups${mayReadAll(who) ? "" : " that your token may see"}. ‘cairn group put’ creates one.`
       : "Your token may not list groups.";
@@ -165,11 +174,14 @@ export function work({ root, place, signal, who, title }) {
     const isHidden = groups.some(({ name, parked }) => parked > 0 && !mayWorkFor(who, name));
     const hidden = isHidden ? " Your token may not see why events are parked." : "";
     const some = more ? "These are the first 1,000 parked events." : "";
-    calm.textContent =
-      entries.length + parked.length > 0 ? `${some}${hidden}` : groups.length === 0 ? none : hidden || nothing;
+    const delayed = (only ? shown : groups).reduce((sum, group) => sum + (group.delayed ?? 0), 0);
+    const yet = `Nothing yet: ${count(delayed, "event awaits", "events await")} a retry. Work that keeps failing for a minute is listed here.${elsewhere}`;
+    const quiet = hidden || (delayed > 0 ? yet : nothing);
+    calm.textContent = entries.length + parked.length > 0 ? `${some}${hidden}` : groups.length === 0 ? none : quiet;
     list.hidden = groups.length === 0;
-    noTimers.textContent =
-      timers.length === 0 ? "No pending timers." : moreTimers ? "These are the earliest. There are more." : "";
+    allTimers.hidden = timers.length <= shownTimers;
+    const earliest = moreTimers || !allTimers.hidden ? "These are the earliest. There are more." : "";
+    noTimers.textContent = timers.length === 0 ? "No pending timers." : earliest;
     if (held.hidden === !isHeld) return;
     held.hidden = !isHeld;
     show(held, whyHeld(mayAdminister(who), turn));
@@ -202,7 +214,7 @@ async function read(who, only, cause, signal) {
     groups
       .filter(runsProcesses)
       .slice(0, countedGroups)
-      .map(async (group) => Object.assign(group, { instances: await countProcesses(group.name, signal) })),
+      .map(async (group) => Object.assign(group, { instances: await countProcesses(group, signal) })),
   );
   const ofProcesses = (/** @type {string} */ name) =>
     groups.some((group) => group.name === name && runsProcesses(group));
