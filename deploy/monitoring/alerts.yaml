@@ -24,7 +24,7 @@ groups:
           description: >-
             A majority of the voters is down or partitioned, or Prometheus cannot reach any node. Run `cairn cluster status` on
             each machine, because a node also reports running peers as dead if it cannot reach them. Start the nodes or repair the
-            network. Only if their disks are permanently lost, see docs/recovery.md#lost-the-majority.
+            network. Only if their disks are permanently lost, see docs/recovery.md#no-healthy-majority.
           runbook: docs/watch.md#cairnnoleader
 
       - alert: CairnTwoLeaders
@@ -37,7 +37,7 @@ groups:
             If these are unrelated clusters, scrape each as a separate job. Otherwise a failover, a restore or lost disks have
             created a second log, and either log may have the only copy of acknowledged events. After a failover, the new log has
             the latest appends. `cairn cluster status --pin --node ADDRESS` shows each node's log and its origin. Choose the log
-            to keep and export the other one, as in docs/recovery.md#two-clusters-met.
+            to keep and export the other one, as in docs/recovery.md#conflicting-clusters.
           runbook: docs/watch.md#cairntwoleaders
 
       - alert: CairnLogSuperseded
