@@ -10,12 +10,14 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/event"
 	"cairn/httpapi"
 	"cairn/httpapi/apitest"
 	"cairn/httpapi/request"
 )
 
-// No query string or header causes a 500 on any route, and a GET writes nothing.
+// No query string or header causes a 500 on any route, and a GET writes nothing. A rejected request writes at most the record
+// of its idempotency key.
 func FuzzRequest(f *testing.F) {
 	store := apitest.Filled(20)
 	s, err := httpapi.New(store.Options())
@@ -32,6 +34,7 @@ func FuzzRequest(f *testing.F) {
 		f.Add(on("/v1/streams/{stream}/state"), "a-1", seed+"&at_version=1", "", "", "")
 		f.Add(on("/v1/streams"), "a", seed+"&prefix=%ff", "", "", "")
 	}
+	f.Add(on("/v1/types/{type}/schemas/{number}"), "a-1", "limit=1", "", "", "k")
 	f.Fuzz(func(t *testing.T, which uint8, name, query, accept, match, key string) {
 		template := apitest.Routes[int(which)%len(apitest.Routes)].Path
 		path := strings.NewReplacer("{stream}", url.PathEscape(name), "{position}", url.PathEscape(name), "{version}", "1", "{id}", url.PathEscape(name), "{name}", url.PathEscape(name),
@@ -52,7 +55,7 @@ func FuzzRequest(f *testing.F) {
 			if x := (&request.Exchange{Node: s.RequestNode(), Request: r}); x.Accepted(x.Request.URL.Query(), request.AsPage, request.AsLines, request.AsSSE, request.AsBatch) == request.AsSSE || strings.Contains(query, "follow") {
 				return // a subscription would never return
 			}
-			before := store.Count()
+			before := store.Last()
 			w := httptest.NewRecorder()
 			s.ServeHTTP(w, r)
 			if w.Code == http.StatusInternalServerError {
@@ -64,8 +67,15 @@ func FuzzRequest(f *testing.F) {
 					t.Fatalf("%d without a problem: %q (%v)", w.Code, w.Body, err)
 				}
 			}
-			if (m.Method != "POST" && m.Method != "PUT" || w.Code >= 400) && store.Count() != before {
-				t.Fatalf("%s %s wrote", m.Method, path)
+			isRead := m.Method == http.MethodGet || m.Method == http.MethodHead
+			if store.Last() == before || !isRead && w.Code < 400 {
+				continue
+			}
+			for _, e := range store.All() {
+				recordsRejection := !isRead && key != "" && e.Type == event.TypeCallConcluded
+				if e.Position > before && !recordsRejection {
+					t.Fatalf("%s %s got status %d and appended %s, want no event", m.Method, path, w.Code, e.Type)
+				}
 			}
 		}
 	})
