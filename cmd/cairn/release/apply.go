@@ -44,7 +44,11 @@ var errConcurrent = errors.New("its definition in the cluster has changed since 
 
 // perform plans s again and runs it, unless it is no longer needed or would make changes that were not approved.
 func (p *Plan) perform(ctx context.Context, s *Step, before func(*Step, bool) error) error {
-	replanned, err := (&planner{target: p.target, sample: s.sample}).step(ctx, s)
+	again := &planner{target: p.target, sample: s.sample}
+	if p.simulated {
+		again.unmanaged = p.unmanagedWork()
+	}
+	replanned, err := again.step(ctx, s)
 	switch {
 	case err != nil:
 		return err

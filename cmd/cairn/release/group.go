@@ -122,7 +122,10 @@ func planGroup(d definitions.Group, ofProcess bool) planFunc {
 		case !slices.Contains(d.Fields, "start"):
 			s.notef("delivers only new events; 'start: beginning' includes existing ones")
 		}
-		return nil
+		if ofProcess {
+			return nil
+		}
+		return p.recheckAbandoned(ctx, s)
 	}
 }
 

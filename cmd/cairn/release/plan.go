@@ -156,6 +156,8 @@ type planner struct {
 	// sample replaces the trial when one step is planned again. The oldest events are still the same, and the node tests the
 	// newest ones when it receives the definition.
 	sample *api.Attempt
+	// unmanaged has the groups and workflows that a new one may be meant to replace, when a simulated step is planned again.
+	unmanaged []string
 
 	registered, coming *schema.Registry // schemas before and after the planned steps; nil until needed
 	converts           bool             // a planned schema changes how stored events are read

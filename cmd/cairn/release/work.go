@@ -44,23 +44,36 @@ func (p *Plan) recordWork() {
 		if s == nil { // another client has created it since the inventory
 			continue
 		}
-		// A group that stays in the folder keeps its workers, so only the others lose their events.
-		work.Skipped = slices.DeleteFunc(work.Skipped, func(skipped api.SkippedEvents) bool {
-			other := stepOf(skipped.Group)
-			return other == nil || other.Action != Unmanaged
-		})
 		s.Work = &work
 		if work.Added > 0 {
 			s.notef("%s", addedText(work.Added))
 		}
 		p.noteAbandoned(s, work.Abandoned)
-		for _, skipped := range work.Skipped {
-			effect := fmt.Sprintf("it does not take over %s of %s, which selects the same events but is not in the folder",
-				countedEvents(skipped.Events, "waiting event"), skipped.Group)
-			p.requireConsent(s, effect, p.edition > 0)
-		}
+		work.Skipped = p.noteSkipped(s, work.Skipped, p.unmanagedWork())
 	}
 	p.noteUnmanagedBacklogs()
+}
+
+// unmanagedWork returns the names of the groups and workflows that are not in the folder.
+func (p *Plan) unmanagedWork() (names []string) {
+	for _, s := range p.Steps {
+		if s.isWork() && s.Action == Unmanaged {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// noteSkipped reports and returns the waiting events that a new group does not take over from the unmanaged ones. A group that
+// stays in the folder keeps its workers, so it loses no events.
+func (t *target) noteSkipped(s *Step, all []api.SkippedEvents, unmanaged []string) []api.SkippedEvents {
+	all = slices.DeleteFunc(all, func(skipped api.SkippedEvents) bool { return !slices.Contains(unmanaged, skipped.Group) })
+	for _, skipped := range all {
+		effect := fmt.Sprintf("it does not take over %s of %s, which selects the same events but is not in the folder",
+			countedEvents(skipped.Events, "waiting event"), skipped.Group)
+		t.requireConsent(s, effect, t.edition > 0)
+	}
+	return all
 }
 
 // noteUnmanagedBacklogs lists the events that wait in unmanaged groups if the plan creates a group, which may be meant to replace
@@ -76,14 +89,20 @@ func (p *Plan) noteUnmanagedBacklogs() {
 	}
 }
 
-// recheckAbandoned repeats the count of the simulation just before a group changes, because a long build may lie in between.
+// recheckAbandoned repeats the count of the simulation just before a group is created or changed, because a long build may lie in between.
 func (p *planner) recheckAbandoned(ctx context.Context, s *Step) error {
-	if p.edition == 0 || p.simulates || s.Action != Change {
+	mayAbandon := s.Action == Change || s.Action == Create && len(p.unmanaged) > 0
+	if p.edition == 0 || p.simulates || !mayAbandon {
 		return nil
 	}
 	result, err := p.c.TryRelease(ctx, api.Release{Steps: []api.ReleaseStep{s.request}})
 	for _, trial := range result.Steps {
 		p.noteAbandoned(s, trial.Abandoned)
+	}
+	for _, work := range result.Groups {
+		if work.Group == s.Name {
+			p.noteSkipped(s, work.Skipped, p.unmanaged)
+		}
 	}
 	return err
 }

@@ -1,0 +1,38 @@
+package release
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"cairn/cmd/cairn/definitions"
+	"cairn/event"
+)
+
+// groupPlan plans a folder under the edition that has only one consumer group.
+func (s shop) groupPlan(name string, accept ...string) *Plan {
+	dir := s.t.TempDir()
+	s.must(os.Mkdir(filepath.Join(dir, "groups"), 0o700))
+	s.must(os.WriteFile(filepath.Join(dir, "groups", "1.json"), []byte(`{"name":"`+name+`","match":{"category":"order"}}`), 0o600))
+	set, err := definitions.Load(func(file string) ([][]byte, error) {
+		content, err := os.ReadFile(file)
+		return [][]byte{content}, err
+	}, dir)
+	s.must(err)
+	s.must(set.Adopt(event.Edition2027))
+	plan, err := NewPlan(s.t.Context(), s.client(0), newest, set, Consent{Accept: accept})
+	s.must(err)
+	return plan
+}
+
+// An event that arrives while the operator reads the plan waits in the old group, whose workers are about to be replaced.
+func TestRename_EventAfterThePlan(t *testing.T) {
+	withReleasedSums(t, newest, func(t *testing.T, s shop) {
+		s.must(s.groupPlan("old").Apply(t.Context(), quiet))
+		plan := s.groupPlan("new")
+		s.must(plan.Err())
+		s.pay(1, "order-1", "b", 5, "").Check(t, 201)
+		s.wantError(plan.Apply(t.Context(), quiet), "does not take over 1 waiting event of old")
+		s.must(s.groupPlan("new", "new").Apply(t.Context(), quiet))
+	})
+}
