@@ -1425,6 +1425,9 @@ class Projection(_Projection, total=False):
     programs which predate it can still read that. Omitted if the projection follows the latest versions."""
     edition: int
     """The edition of the definition, if it has one. `definition` omits this member too."""
+    type_names: dict[str, str]
+    """The value of `event.type` in the rules, for each name of a renamed type where the two differ. Without
+    an edition, it depends on when the rules were written."""
     defined: int
     """The first generation with this definition, if a rebuild has replaced that generation. If another
     definition was abandoned before the rebuild, it is the position of that abandonment."""

@@ -1508,6 +1508,11 @@ export type Projection = {
     /** The edition of the definition, if it has one. `definition` omits this member too. */
     edition?: number;
     /**
+     * The value of `event.type` in the rules, for each name of a renamed type where the two differ. Without an
+     * edition, it depends on when the rules were written.
+     */
+    type_names?: Record<string, string>;
+    /**
      * The first generation with this definition, if a rebuild has replaced that generation. If another
      * definition was abandoned before the rebuild, it is the position of that abandonment.
      */
