@@ -106,7 +106,7 @@ test("only events that were counted are dropped, and none that was parked since"
   await page.getByRole("button", { name: /^Drop parcel/ }).click();
   await older("park");
   await newer("park");
-  await page.getByRole("row", { name: "parcel 0 0 4" }).waitFor(); // the question stays while the page learns of others
+  await page.getByRole("row", { name: "parcel 0 0 0 4" }).waitFor(); // the question stays while the page learns of others
   await page.getByRole("button", { name: /^Drop 2 permanently parcel/ }).click();
   await page.waitForFunction(async () => (await (await fetch("/v1/groups/parcel")).json()).parked < 4);
   const { parked } = await ui.ask("/v1/groups/parcel/parked");
