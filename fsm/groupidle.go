@@ -14,8 +14,9 @@ import (
 type Idle struct {
 	match uint64 // Group.Matched when this was cached; a changed filter invalidates the cache
 	// Through is the position up to which the log was searched. No event between the group's cursor and Through matches
-	// the group.
+	// the group. A rename can add types to the group without changing its filter, so searches use Searched and NoteSearched.
 	Through uint64
+	types   int // the number of type names for which Through holds
 	// Since is a lower bound on the due times of the group's leases and retries. Without it, a search would have to
 	// skip the tombstones of everything that fell due since the last savepoint.
 	Since int64
@@ -30,6 +31,20 @@ type Idle struct {
 	Checked   bool
 	// Attended is the group's most recent worker activity.
 	Attended Attended
+}
+
+// Searched returns Through if it holds for d, which is the group's definition with all names of its types, and otherwise 0.
+func (i Idle) Searched(d *group.Definition) uint64 {
+	if i.types != len(d.Match.Types) { // a rename only adds names
+		return 0
+	}
+	return i.Through
+}
+
+// NoteSearched records that no event between the group's cursor and position through matches d.
+func (i *Idle) NoteSearched(d *group.Definition, through uint64) {
+	i.Through = max(i.Searched(d), through)
+	i.types = len(d.Match.Types)
 }
 
 // Attended summarizes the worker activity recorded in a consumer group's stream, up to a log position.

@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"cairn/feature/work/dispatch"
 )
 
 func (n *testNode) appendOrders(t *testing.T, types ...string) {
@@ -33,8 +35,14 @@ func TestApplyWork_RenamedType(t *testing.T) {
 	n, dir := newTestNode(t), t.TempDir()
 	n.ok(t, "", "group", "put", "mail", "--type", "Charged")
 	n.appendOrders(t, "Paid")
+	wantParts(t, n.ok(t, "", "group", "show", "mail"), `"waiting":0`) // the node has now searched past the event
 	putFiles(t, dir, "schemas/Paid/1.yaml", "schema: {}", "schemas/Paid/2.yaml", "schema: {}\nrenamed: Charged\nupcast: data\nexamples: [{old: {}, new: {}}]")
 	n.apply(t, dir, "--yes", 0, "newly act on 1 existing event")
+	wantParts(t, n.ok(t, "", "group", "show", "mail"), `"waiting":1`)
+	lease, err := n.Lease(t.Context(), "mail", dispatch.Request{Max: 1, Run: 1}, 0)
+	if lease == nil || err != nil {
+		t.Errorf("got lease %v and error %v, want the event that the plan has counted", lease, err)
+	}
 }
 
 func TestApplyWork_RenamedGroup(t *testing.T) {

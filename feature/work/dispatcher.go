@@ -35,6 +35,7 @@ type dispatchAnswer struct {
 	Begin  uint64            `json:"begin"`  // group.Group.Begin, which identifies this incarnation of the group
 	Match  uint64            `json:"match"`  // group.Group.Matched, which identifies the version of the group's filter
 	Seen   uint64            `json:"seen"`   // position up to which the leader found no work after Cursor (fsm.Idle.Through)
+	Names  int               `json:"names"`  // number of type names for which Seen holds; 0 up to release 0.10
 	Cursor uint64            `json:"cursor"` // the group's cursor on the leader; 0 up to release 0.8
 }
 
@@ -117,7 +118,7 @@ func (d *Dispatcher) dispatch(ctx context.Context, call dispatchCall) (answer di
 	answer.Leases, err = dispatch.Dispatch(ctx, d.machine, members, g, call.Requests)
 	answer.Begin = g.Begin
 	answer.Match = g.Matched
-	answer.Seen = d.machine.Idle(g).Through
+	answer.Seen, answer.Names = dispatch.Searched(d.machine, g)
 	if err == nil {
 		answer.Cursor, err = cursorOf(d.machine, g) // read after Seen, which may rely on the latest lease
 	}

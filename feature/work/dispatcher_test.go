@@ -62,4 +62,9 @@ func TestDispatcher_FollowerLacksLease(t *testing.T) {
 	if got := follower.Idle(g).Through; got != last {
 		t.Errorf("the follower skips the events up to position %d, want %d", got, last)
 	}
+
+	dispatch.AdoptSearched(follower.Machine, g, last+1, len(g.Match.Types)+1)
+	if got := follower.Idle(g).Through; got != last {
+		t.Errorf("after a search for other type names, the follower skips the events up to position %d, want %d", got, last)
+	}
 }

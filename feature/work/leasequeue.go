@@ -418,7 +418,7 @@ func (q *LeaseQueue) adoptSearch(name string, answer *dispatchAnswer) {
 	if err != nil || cursor < answer.Cursor { // this node's own search reads the cursor too, and reports an error
 		return
 	}
-	q.machine.NoteIdle(func(i *fsm.Idle) { i.Through = max(i.Through, answer.Seen) }, g)
+	dispatch.AdoptSearched(q.machine, g, answer.Seen, answer.Names)
 }
 
 // Close stops the loop, and cancels and waits for in-flight RPCs.

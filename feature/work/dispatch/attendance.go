@@ -115,7 +115,7 @@ func readySince(ctx context.Context, m fsm.Reader, v *fsm.View, g *group.Group, 
 		return 0, err
 	}
 	scanned := 0
-	err = v.Each(ctx, fsm.Selection{Filter: def.Filter(), After: max(cursor, m.Idle(g).Through)}, func(e *event.Event) (bool, error) {
+	err = v.Each(ctx, fsm.Selection{Filter: def.Filter(), After: max(cursor, m.Idle(g).Searched(def))}, func(e *event.Event) (bool, error) {
 		if !e.History || def.History { // a large import must not hide the live events behind it
 			scanned++
 		}

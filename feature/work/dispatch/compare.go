@@ -75,7 +75,7 @@ func Compare(ctx context.Context, m fsm.Reader, before, after Selection) (added,
 
 // Abandoned is the second count of Compare. after may belong to another group, which has its own start.
 func Abandoned(ctx context.Context, m fsm.Reader, before, after Selection) (int, error) {
-	searched := m.Idle(before.group).Through // see StateOf
+	searched := m.Idle(before.group).Searched(before.def) // see StateOf
 	return countExcess(ctx, m, before.group, before, after, searched)
 }
 

@@ -99,6 +99,20 @@ func SkipIdle(ctx context.Context, m *fsm.Machine, groups []*group.Group, after,
 	return nil
 }
 
+// Searched returns the position up to which this node knows that no event after the cursor of g matches it, and the number of type
+// names for which that holds.
+func Searched(m fsm.Reader, g *group.Group) (through uint64, typeNames int) {
+	def := withAllNames(m, g)
+	return m.Idle(g).Searched(def), len(def.Match.Types)
+}
+
+// AdoptSearched records the leader's result of Searched, unless only one of the two nodes has applied the rename of a type.
+func AdoptSearched(m fsm.Reader, g *group.Group, through uint64, typeNames int) {
+	if def := withAllNames(m, g); len(def.Match.Types) == typeNames {
+		m.NoteIdle(func(i *fsm.Idle) { i.NoteSearched(def, through) }, g)
+	}
+}
+
 func settles(e *event.Event, name string) bool {
 	return slices.ContainsFunc(e.Settles, func(s event.Settlement) bool { return s.Group == name })
 }

@@ -96,7 +96,7 @@ func Find(ctx context.Context, m *fsm.Machine, g *group.Group, requests []Reques
 		return Found{Command: &c}, err
 	}
 
-	seen := max(cursor, idle.Through)
+	seen := max(cursor, idle.Searched(s.def))
 	s.end = min(seen+SearchWindow, v.Position())
 	if err := s.findNew(seen); err != nil {
 		return Found{}, err
@@ -106,7 +106,7 @@ func Find(ctx context.Context, m *fsm.Machine, g *group.Group, requests []Reques
 		// Let the next search skip the due times that had no work. This is safe up to logTime, because no future retry can be due earlier.
 		i.Since = max(i.Since, min(cmp.Or(earliestDue, until), logTime))
 		if s.complete && len(s.keys) == 0 && len(s.busy) == 0 { // events queued behind a busy key must be found again, until a lease event records the key
-			i.Through = max(i.Through, s.end)
+			i.NoteSearched(s.def, s.end)
 		}
 	}, g)
 	return s.result()

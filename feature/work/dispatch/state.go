@@ -54,10 +54,11 @@ func States(ctx context.Context, m fsm.Reader, after string, limit int, now int6
 // StateOf returns a consumer group's state as of the last applied entry. now is the timestamp that an entry proposed
 // now would get.
 func StateOf(ctx context.Context, m fsm.Reader, g *group.Group, now int64) (State, error) {
-	searched := m.Idle(g).Through // no work exists up to here; read before the cursor, or concurrently leased events could be missed
+	def := withAllNames(m, g)
+	searched := m.Idle(g).Searched(def) // no work exists up to here; read before the cursor, or concurrently leased events could be missed
 	v := m.View(0)
 	defer v.Close()
-	counter := &groupCount{ctx: ctx, view: v, def: withAllNames(m, g), now: now}
+	counter := &groupCount{ctx: ctx, view: v, def: def, now: now}
 	var err error
 	counter.Cursor, err = group.Cursor(v.State(), g)
 	if err != nil {
@@ -156,7 +157,7 @@ func (c *groupCount) fresh(m fsm.Reader, g *group.Group, searched uint64) error 
 		}
 		after = end
 		if c.Waiting == before {
-			m.NoteIdle(func(i *fsm.Idle) { i.Through = max(i.Through, end) }, g)
+			m.NoteIdle(func(i *fsm.Idle) { i.NoteSearched(c.def, end) }, g)
 		}
 	}
 	return nil
