@@ -147,8 +147,14 @@ func (r *reader) follow(language string) {
 	if got, want := call(r.block("Call it", "sh", 0)), r.block("Call it", "text", 0); got != want {
 		t.Errorf("the requests returned\n%s\nwant\n%s", got, want)
 	}
-	for body, want := range map[string]string{`{"amount":`: "400", `{"amount":NaN}`: "400", `{"amount":-1}`: "422"} {
-		if got := call(`curl -s -o /dev/null -w '%{http_code}' -X PUT 127.0.0.1:3000/accounts/ada/deposits/2 -d '` + body + `'`); got != want {
+	for body, want := range map[string]string{
+		`{"amount":`:       "400",
+		`{"amount":NaN}`:   "400",
+		`{"amount":-1}`:    "422",
+		`{"amount":1e999}`: "400 or 422", // only Go leaves the number to the schema
+	} {
+		got := call(`curl -s -o /dev/null -w '%{http_code}' -X PUT 127.0.0.1:3000/accounts/ada/deposits/2 -d '` + body + `'`)
+		if !slices.Contains(strings.Split(want, " or "), got) {
 			t.Errorf("a deposit of %s returned status %s, want %s", body, got, want)
 		}
 	}

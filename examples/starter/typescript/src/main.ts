@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
-import { json } from "node:stream/consumers";
+import { text } from "node:stream/consumers";
 import { Cairn, GuardFailed, Problem } from "cairn-events";
 import { deposit, largestAccounts, pins, requestPayout, withdraw } from "./bank.js";
 import { work } from "./payout.js";
@@ -15,13 +15,21 @@ const maxBodyBytes = 4096;
 
 const cairn = new Cairn(pins); // uses CAIRN_NODE, or else the cluster of `cairn dev`
 
+async function readJson(request: IncomingMessage): Promise<unknown> {
+  return JSON.parse(await text(request), (_, value: unknown) => {
+    // JavaScript parses 1e999 as Infinity, which an event cannot contain.
+    if (typeof value === "number" && !Number.isFinite(value)) throw new RangeError("a number is too large");
+    return value;
+  });
+}
+
 async function route(request: IncomingMessage): Promise<Reply> {
   if (request.method === "GET" && request.url === "/accounts") return [200, await largestAccounts(cairn)];
   const [, account = "", name = "", requestId = ""] = commandPath.exec(request.url ?? "") ?? [];
   const command = commands.get(name);
   if (request.method !== "PUT" || !command) return [404, { error: "there is no such route" }];
   const isSmall = Number(request.headers["content-length"]) <= maxBodyBytes;
-  const data = isSmall ? await json(request).catch(() => undefined) : undefined;
+  const data = isSmall ? await readJson(request).catch(() => undefined) : undefined;
   if (data === undefined) return [400, { error: "the body must be JSON of at most 4 KiB" }];
   await command(cairn, account, requestId, data); // the event's schema validates the data
   return [200, { id: requestId }];
