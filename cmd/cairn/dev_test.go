@@ -110,6 +110,9 @@ func TestDev_Apply(t *testing.T) {
 		if code != want.code || out != want.out {
 			t.Errorf("--apply %s: exit code %d and output %q, want %d and %q: %s", folder, code, out, want.code, want.out, errs)
 		}
+		if hint := "export CAIRN_NODE=http://"; code == 0 && !strings.Contains(errs, hint) {
+			t.Errorf("--apply %s printed %q, want %q in it", folder, errs, hint)
+		}
 	}
 	if code, _, errs := offlineRun(t.Context(), "dev", "--from", t.TempDir(), "--apply", "definitions"); code != 2 {
 		t.Errorf("--apply on a copy: exit code %d, want 2: %s", code, errs)

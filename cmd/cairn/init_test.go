@@ -70,6 +70,7 @@ func TestInit_NeverOverwrites(t *testing.T) {
 	t.Parallel()
 	file := func(path string) error { return os.WriteFile(path, []byte("mine"), 0o600) }
 	brokenLink := func(path string) error { return os.Symlink("missing", path) }
+	linkToDir := func(path string) error { return os.Symlink(t.TempDir(), path) }
 	for _, c := range []struct {
 		name   string
 		create func(path string) error
@@ -77,8 +78,9 @@ func TestInit_NeverOverwrites(t *testing.T) {
 	}{
 		{"main.py", file, "already has main.py"},
 		{"main.py", brokenLink, "already has main.py"},
-		{"third_party", file, "nothing was written"},
-		{"third_party", brokenLink, "third_party"}, // this fails only when the last file is created
+		{"third_party", file, "already has third_party;"},
+		{"third_party", brokenLink, "already has third_party;"},
+		{"definitions", linkToDir, "already has definitions;"},
 	} {
 		dir := t.TempDir()
 		if err := c.create(filepath.Join(dir, c.name)); err != nil {
@@ -92,6 +94,51 @@ func TestInit_NeverOverwrites(t *testing.T) {
 		}
 		if content, err := os.ReadFile(filepath.Join(dir, c.name)); err == nil && string(content) != "mine" {
 			t.Errorf("%s was overwritten with %.40q", c.name, content)
+		}
+	}
+}
+
+// A hosting service creates a repository with a README and a .gitignore.
+func TestInit_KeepsRepositoryFiles(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	own := []string{".gitignore", "README.md"}
+	for _, name := range own {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte("mine"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	code, out, errs := offlineRun(t.Context(), "init", dir, "--language", "python", "-o", "text")
+	if code != 0 {
+		t.Fatalf("exit code %d, want 0: %s", code, errs)
+	}
+	for _, name := range own {
+		if got := readText(t, filepath.Join(dir, name)); got != "mine" {
+			t.Errorf("%s was overwritten with %.40q", name, got)
+		}
+		if readText(t, filepath.Join(dir, name+".new")) != readText(t, "../../examples/starter/python/"+name) {
+			t.Errorf("%s.new differs from the example's file", name)
+		}
+		if want := "Merge " + name + ".new"; !strings.Contains(out, want) {
+			t.Errorf("the output is %q, want %q in it", out, want)
+		}
+	}
+}
+
+func TestInit_PrintsCommandsThatFitTheDirectory(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("go.work", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct{ dir, language, gowork, want string }{
+		{"-my bank", "python", "", "cd './-my bank'\n  python3"},
+		{"services/bank", "go", "", "cd services/bank\n  go work use .\n  go test"},
+		{"alone", "go", "off", "cd alone\n  go test"},
+	} {
+		t.Setenv("GOWORK", c.gowork)
+		_, out, errs := offlineRun(t.Context(), "init", "--language", c.language, "-o", "text", "--", c.dir)
+		if !strings.Contains(out, c.want) {
+			t.Errorf("%s: the output is %q (%s), want %q in it", c.dir, out, errs, c.want)
 		}
 	}
 }

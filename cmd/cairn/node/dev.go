@@ -127,6 +127,9 @@ func devServe(ctx context.Context, a *cli.App, run Runner, f devFlags, dir strin
 				return
 			}
 			fmt.Fprintf(a.Stderr, "the web UI is at %s/ui/\n", urls[0])
+			if f.single { // the CLI looks only at the default ports
+				fmt.Fprintf(a.Stderr, "to use the CLI in another terminal, run: export CAIRN_NODE=%s\n", urls[0])
+			}
 		}
 		up(urls)
 	}

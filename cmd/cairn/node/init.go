@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -22,8 +23,9 @@ func NewInit(a *cli.App) *cobra.Command {
 It has a definitions folder, a pinned client, a guard, a list, a workflow with its worker, and
 tests. Cairn's client is included, so it needs no package registry.
 
-The command creates DIRECTORY if necessary. If one of the files exists, it writes nothing. It
-contacts no node.`,
+The command creates DIRECTORY if necessary, and never changes an existing file. If README.md,
+.gitignore or .vscode/settings.json exists, it writes its own with the suffix .new, for you to
+merge. If any other of its files exists, it writes nothing. It contacts no node.`,
 		Example: `  cairn init bank --language python
   cairn init . --language go`,
 		Args: cli.ExactArgs(1, "a directory"),
@@ -42,6 +44,7 @@ contacts no node.`,
 type initResult struct {
 	Directory string   `json:"directory"`
 	Files     []string `json:"files"`
+	Kept      []string `json:"kept,omitempty"` // the user's files, beside each of which Files has one to merge
 	Commands  []string `json:"commands"`
 }
 
@@ -50,13 +53,29 @@ func writeStarter(a *cli.App, dir, language string) error {
 	if err != nil {
 		return err
 	}
+	result := initResult{Directory: dir, Commands: files.Commands()}
+	if language == "go" && starter.InGoWorkspace(dir) {
+		result.Commands = slices.Insert(result.Commands, 0, "go work use .")
+	}
+	result.Kept = files.KeepExisting(dir)
+	result.Files = files.Paths()
 	if err := files.Write(dir); err != nil {
 		return err
 	}
-	result := initResult{Directory: dir, Files: files.Paths(), Commands: files.Commands()}
-	steps := result.Commands
-	if dir != "." {
+	return a.PrintDone(result, "%s", result.text())
+}
+
+func (r initResult) text() string {
+	var merges string
+	for _, name := range r.Kept {
+		merges += fmt.Sprintf("Your %s is unchanged. Merge %s into it.\n", name, name+starter.NewSuffix)
+	}
+	steps := r.Commands
+	if dir := r.Directory; dir != "." {
+		if strings.HasPrefix(dir, "-") {
+			dir = "./" + dir // or cd would read it as an option
+		}
 		steps = append([]string{"cd " + words.Printable(words.ShellQuote(dir))}, steps...)
 	}
-	return a.PrintDone(result, "Wrote the application, which its README.md describes. To test and run it:\n\n  %s\n", strings.Join(steps, "\n  "))
+	return merges + "Wrote the application, which its README describes. To test and run it:\n\n  " + strings.Join(steps, "\n  ") + "\n"
 }

@@ -3,6 +3,8 @@ package starter
 import (
 	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -62,4 +64,24 @@ func appendChecksums(checksums, goSum []byte, version string) []byte {
 		}
 	}
 	return checksums
+}
+
+// InGoWorkspace reports whether the go command would use a go.work file in dir. It then rejects a module that the file does not list.
+func InGoWorkspace(dir string) bool {
+	if setting := os.Getenv("GOWORK"); setting != "" && setting != "auto" {
+		return setting != "off"
+	}
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return false // without a working directory, Write fails too
+	}
+	for {
+		if _, err := os.Stat(filepath.Join(dir, "go.work")); err == nil {
+			return true
+		}
+		if dir == filepath.Dir(dir) {
+			return false
+		}
+		dir = filepath.Dir(dir)
+	}
 }
