@@ -22,8 +22,9 @@ type Attempt struct {
 	m       fsm.Reader
 	body    []byte
 	at      uint64
-	Through uint64 // last position processed
-	midway  bool   // the range starts mid-log, so rows may lack earlier events
+	Through uint64  // last position processed
+	checked *Result // the result of Check, or nil
+	midway  bool    // the range starts mid-log, so rows may lack earlier events
 }
 
 // NameOf returns the name in a definition, or a default if it has no valid one.
@@ -60,12 +61,18 @@ func Begin(ctx context.Context, m fsm.Reader, body []byte, after, at uint64, see
 
 // Check runs the dry run that defining the projection would run, which also covers the newest events.
 func (a *Attempt) Check(ctx context.Context) (Result, error) {
-	return tryDefinition(ctx, a.m, a.gen.Name, a.body, a.seesDeleted)
+	result, err := tryDefinition(ctx, a.m, a.gen.Name, a.body, a.seesDeleted)
+	a.checked = &result
+	return result, err
 }
 
 // Warnings returns the likely mistakes in the definition, and the number of rejected events if GuardRefusals omits some.
 func (a *Attempt) Warnings() []string {
-	warnings := append(a.catalog.Warnings(a.gen), a.indexWarnings()...)
+	indexFaults := a.indexWarnings()
+	if a.checked != nil && a.checked.Tried > 0 && len(a.checked.indexFaults) == 0 && !a.Complete() {
+		indexFaults = nil // the newest events set the fields
+	}
+	warnings := append(a.catalog.Warnings(a.gen), indexFaults...)
 	if !a.seesDeleted && a.gen.Unseen.Len() < a.m.Deletions().Events().Len() {
 		warnings = append(warnings, "the rows omit any deleted events that a build would keep, because the token may not both define and read this projection")
 	}

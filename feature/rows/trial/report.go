@@ -50,17 +50,23 @@ func (t *Result) Refusal() (path, why string) {
 	case t.Guarding && len(t.Examples) > 0:
 		return "definition", fmt.Sprintf("it has guards and can't fold this example, so it would refuse all such events: %s. "+
 			"With force it is defined anyway", t.Summary().Examples[0])
+	case t.locksRows:
+		return "definition", fmt.Sprintf("it stops rows, to which its guards would then refuse appends: %s. With force it is defined anyway", t.failuresText())
 	case t.Failed < t.Tried || t.Failed == t.unfolded:
 		return "", ""
 	case t.KeepsRules && t.Lost == nil: // the same rows have stopped already
 		return "", ""
 	}
+	return "definition", fmt.Sprintf("it fails for every event that it was tried with, %d of them: %s. With force it is defined anyway",
+		t.Tried, t.failuresText())
+}
+
+func (t *Result) failuresText() string {
 	var texts []string
 	for _, f := range t.Summary().Failures {
 		texts = append(texts, rowText(f))
 	}
-	return "definition", fmt.Sprintf("it fails for every event that it was tried with, %d of them: %s. With force it is defined anyway",
-		t.Tried, someOf(texts))
+	return someOf(texts)
 }
 
 // Summary returns the API representation of t.

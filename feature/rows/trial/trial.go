@@ -9,6 +9,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
+	"slices"
 	"time"
 
 	"cairn/client/api"
@@ -58,7 +60,9 @@ type Result struct {
 	// TypeNameWarnings describes the guards for which the name of a renamed type is ambiguous. Warnings includes them.
 	TypeNameWarnings []string
 
-	unfolded int // the part of Failed that a build skips; see failUnfolded
+	indexFaults []string // the part of Warnings that concerns indexes
+	locksRows   bool     // a first definition with an edition and guards stops rows, and no release has consent for that
+	unfolded    int      // the part of Failed that a build skips; see failUnfolded
 }
 
 // trial holds the state of one dry run. It is not safe for concurrent use.
@@ -82,6 +86,7 @@ type trial struct {
 	events    int // number of events that the current sample has read
 	maxEvents int // size of a sample; 0 if only time and memory limit it
 	deletedEvents
+	oldStates [][]byte // the rows of the oldest sample, if the definition has indexes
 
 	opened    []*trialRow // the rows of the current event; this and the following fields are reused
 	firstOpen fold.OpenRow
@@ -132,6 +137,7 @@ func try(ctx context.Context, m fsm.Reader, t *trial) (Result, error) {
 	if err != nil {
 		return t.Result, err
 	}
+	t.keepStates()
 	t.forget()
 	_, err = t.foldSample(ctx, v, from-1, true /* past */)
 	return t.Result, err
@@ -417,18 +423,22 @@ func tryDefinition(ctx context.Context, m fsm.Reader, name string, body []byte, 
 		return result, err
 	}
 
-	if live, _ := catalog.Find(name); live == nil || live.MissingDowncast(catalog.Types()) == "" { // an accepted fault blocks no edit
+	live, _ := catalog.Find(name)
+	if live == nil || live.MissingDowncast(catalog.Types()) == "" { // an accepted fault blocks no edit
 		result.MissingDowncast = g.MissingDowncast(catalog.Coming())
 	}
 	result.Guarding = g.Guarding()
 	result.KeepsRules = intent.KeepsRules(catalog, definition) && catalog.Newest(name).Engine == g.Engine
 	result.Examples = tryExamples(m, catalog, g)
-	result.Warnings = append(catalog.Warnings(g), run.indexWarnings()...)
+	result.indexFaults = run.indexWarnings()
+	result.Warnings = append(catalog.Warnings(g), result.indexFaults...)
 	result.TypeNameWarnings = typeNameWarnings(catalog, g, run.gen)
 	result.Warnings = append(result.Warnings, result.TypeNameWarnings...)
 	if isCompared(catalog, definition) {
 		return result, nil
 	}
+	needsConsent := live == nil && definition.Edition > 0 && m.ClusterVersion() >= event.ClusterVersionConsent
+	result.locksRows = needsConsent && g.Guarding() && result.Failed > result.unfolded
 
 	v := m.View(0)
 	defer v.Close()
@@ -439,19 +449,46 @@ func tryDefinition(ctx context.Context, m fsm.Reader, name string, body []byte, 
 	return result, nil
 }
 
-// indexWarnings describes the index fields for which no row of the dry run has a usable value. It ignores rows whose
-// earlier events were skipped, because those may have set the field.
-func (t *trial) indexWarnings() (warnings []string) {
-	states := func(yield func(expr.Value) bool) {
+// keepStates saves the rows of a sample for indexWarnings.
+func (t *trial) keepStates() {
+	if len(t.gen.Indexes()) == 0 {
+		return
+	}
+	t.oldStates = slices.Collect(t.states(false /* withUnknown */))
+}
+
+// states yields the states of the kept and the current rows.
+func (t *trial) states(withUnknown bool) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for _, state := range t.oldStates {
+			if !yield(state) {
+				return
+			}
+		}
 		for _, row := range t.rows {
-			state, err := expr.Parse(row.current.State)
-			if err == nil && !row.unknown && !yield(state) {
+			if (withUnknown || !row.unknown) && !yield(row.current.State) {
 				return
 			}
 		}
 	}
+}
+
+// indexWarnings describes the index fields for which no row of the dry run has a usable value. A row whose earlier events were
+// skipped can only refute a warning, because those events may have set the field.
+func (t *trial) indexWarnings() (warnings []string) {
+	values := func(withUnknown bool) iter.Seq[expr.Value] {
+		return func(yield func(expr.Value) bool) {
+			for state := range t.states(withUnknown) {
+				if value, err := expr.Parse(state); err == nil && !yield(value) {
+					return
+				}
+			}
+		}
+	}
 	for _, index := range t.gen.Indexes() {
-		warnings = append(warnings, index.Warnings(states)...)
+		if len(index.Warnings(values(false))) > 0 {
+			warnings = append(warnings, index.Warnings(values(true))...)
+		}
 	}
 	return warnings
 }
