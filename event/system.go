@@ -321,6 +321,9 @@ const (
 	// ClusterVersionConsent applies an edition's rule for rows to every route that changes a projection which was released under it.
 	ClusterVersionConsent = 13
 
+	// ClusterVersionCountedTrials guarantees that all nodes can limit the dry run of a projection to a number of events.
+	ClusterVersionCountedTrials = 13
+
 	// ClusterVersionNewest is the highest version that this release supports. A new log starts with it if all nodes
 	// support it.
 	ClusterVersionNewest = 13

@@ -67,6 +67,8 @@ type Projection struct {
 	Schemas map[string]uint32 `json:"schemas,omitempty"`
 	// The edition of the definition, if it has one. `definition` omits this member too.
 	Edition uint32 `json:"edition,omitzero"`
+	// The projection was released under an edition, so every route needs consent to stop its rows or to change guarded or awaited values.
+	UnderEdition bool `json:"under_edition,omitzero"`
 	// The value of `event.type` in the rules, for each name of a renamed type where the two differ. Without an edition, it depends
 	// on when the rules were written.
 	TypeNames map[string]string `json:"type_names,omitempty"`

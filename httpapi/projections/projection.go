@@ -296,6 +296,8 @@ type ProjectionStatus struct {
 	Edition    uint32            `json:"edition,omitzero"`
 	TypeNames  map[string]string `json:"type_names,omitempty"`
 
+	UnderEdition bool `json:"under_edition,omitzero"`
+
 	// These fields are set only while the generation is being built.
 	Rate              uint64             `json:"rate,omitzero"`
 	SecondsLeft       uint64             `json:"seconds_left,omitzero"`
@@ -344,6 +346,7 @@ func (s *Service) generationStatus(g *projection.Generation, failures int) (Proj
 		Engine:  g.Engine, Definition: jsontext.Value(rules.Canonical()), Schemas: g.Definition().Schemas, Warnings: s.Reads.Catalog().Warnings(g),
 	}
 	status.TypeNames = g.TypeNames()
+	status.UnderEdition = s.Reads.ClusterVersion() >= event.ClusterVersionConsent && s.Reads.Catalog().UnderEdition(g.Name)
 	if g.Defined != g.ID {
 		status.Defined = g.Defined
 	}

@@ -79,6 +79,9 @@ func projectionTry(a *cli.App, cmd *cobra.Command, f *tryFlags) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", list[0].Source, err)
 	}
+	if tried.Refusal == "" {
+		tried.Refusal = definitionRefusal(cmd.Context(), a, c, &list[0], tried.Complete && f.After == 0)
+	}
 	if err := printTriedRows(a, list[0].Name, rows, &tried); err != nil || tried.Refusal == "" {
 		return err
 	}

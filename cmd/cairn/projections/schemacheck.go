@@ -186,6 +186,9 @@ func (k *schemaCheck) preview(ctx context.Context, c *client.Client) error {
 		return err
 	}
 
+	if trial.Refusal == "" {
+		trial.Refusal = schemaRefusal(ctx, k.app, c, k.typ, k.number, k.next)
+	}
 	k.refusal = trial.Refusal
 	unreadable := trial.Unreadable
 	trial.Unreadable = nil // the table already lists the unreadable events

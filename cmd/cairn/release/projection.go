@@ -114,12 +114,8 @@ func (p *planner) awaitProjection(s *Step, current *client.Projection) error {
 	return nil
 }
 
-const (
-	// plannedEvents is the number of events with which a plan tries a definition. The build covers the others.
-	plannedEvents = 5_000
-	// countedTrialsVersion is the cluster version from which all nodes can limit a trial to a number of events.
-	countedTrialsVersion = 13
-)
+// plannedEvents is the number of events with which a plan tries a definition. The build covers the others.
+const plannedEvents = 5_000
 
 // tryProjection runs a trial, in which a node applies the definition to stored events without saving it, and adds the
 // findings to s.
@@ -133,7 +129,7 @@ func (p *planner) tryProjection(ctx context.Context, s *Step, d *definitions.Pro
 	trial := p.sample
 	if trial == nil {
 		options := client.TryOptions{Limit: 1}
-		if p.version >= countedTrialsVersion {
+		if p.version >= event.ClusterVersionCountedTrials {
 			options.Events = plannedEvents
 		}
 		_, attempt, err := p.c.TryProjection(ctx, d.JSON, options)
@@ -154,7 +150,7 @@ func (p *planner) tryProjection(ctx context.Context, s *Step, d *definitions.Pro
 	}
 	s.recordTrial(&trial.Trial, trial.Refusals)
 	if trial.Refusal != "" {
-		return s.judge(trial.Refusal + " (see 'cairn projection apply --help')")
+		return s.judge(trial.Refusal + ", which only 'cairn projection apply --force' offers")
 	}
 	return nil
 }
