@@ -1,85 +1,145 @@
 package fsm
 
 import (
+	"maps"
 	"slices"
+	"sync"
 
 	"cairn/fsm/fold"
 	"cairn/fsm/projection"
 	"cairn/internal/space"
 )
 
-// The rows of a projection can be much larger than its events, so folding pauses before it has filled the disk. Only large work
-// pauses: a generation that has not caught up, and has written maxOverdraft below its limit. That limit depends on what waits:
+// The rows of a projection can be much larger than its events, so folding pauses before it has filled the disk. Every generation
+// has a limit of free space, which depends on what waits for it:
 //
 //	waiting for the generation   limit             so that
 //	nothing                      a tight disk      appends keep their space
-//	the purge of deleted rows    no spare space    the reserve remains
-//	reads or an erasure          a full disk       the node can still start, and delete the projection
+//	a removal                    no spare space    the reserve remains
+//	reads or its activation      a full disk       the node can still start, and delete the projection
 //
-// A paused generation resumes within sweepEvery.
+// All generations with the same limit may together write maxOverdraft below it. Then they pause, except for those that keep up with
+// the log in small batches. A paused generation resumes within sweepEvery.
 
-// maxOverdraft is how many bytes a generation may write below its limit. It lets a small projection catch up on any disk.
-const maxOverdraft = 4 << 20
+const (
+	// maxOverdraft is how many bytes a node may write below one limit. It lets a small projection catch up on any disk.
+	maxOverdraft = 4 << 20
+	// largeBatchBytes is the size from which a batch is not small.
+	largeBatchBytes = 512 << 10
+)
 
-// isOptionalBuild reports whether g adds a copy of a projection's rows for which neither reads nor erasures wait.
-func isOptionalBuild(c *projection.Catalog, g *projection.Generation) bool {
-	if g.Live > 0 || g.SharesRecords() {
-		return false
+// spaceLimit is a row of the table above.
+type spaceLimit int
+
+const (
+	limitTight spaceLimit = iota
+	limitNoSpare
+	limitFull
+)
+
+func (l spaceLimit) isPassed(room space.Room) bool {
+	switch l {
+	case limitTight:
+		return room.Full || room.IsTight()
+	case limitNoSpare:
+		return room.Full || room.Spare() <= 0
 	}
-	_, _, activatedTogether := c.Pending()
-	if !slices.ContainsFunc(activatedTogether, func(other *projection.Generation) bool { return other.ID == g.ID }) {
-		activatedTogether = []*projection.Generation{g}
+	return room.Full
+}
+
+// spaceUse describes the recent writes to the records with one origin.
+type spaceUse struct {
+	limit     spaceLimit
+	overdraft int  // bytes written below limit
+	isLarge   bool // the last batch was large, and either left events to fold or was written below limit
+}
+
+// activatedWith returns g and the builds that can only go live together with it.
+func activatedWith(c *projection.Catalog, g *projection.Generation) []*projection.Generation {
+	_, _, builds := c.Pending()
+	if slices.ContainsFunc(builds, func(other *projection.Generation) bool { return other.ID == g.ID }) {
+		return builds
 	}
-	return !slices.ContainsFunc(activatedTogether, func(next *projection.Generation) bool {
+	return []*projection.Generation{g}
+}
+
+// isNeeded reports whether reads depend on g: it has the rows of a live projection, or must replace rows that include erased events.
+func isNeeded(c *projection.Catalog, g *projection.Generation) bool {
+	return g.Live > 0 || g.SharesRecords() || slices.ContainsFunc(activatedWith(c, g), func(next *projection.Generation) bool {
 		live, _ := c.Find(next.Name)
-		return c.HasErased(next) || live != nil && c.HasErased(live)
+		return live != nil && c.HasErased(live)
 	})
 }
 
-// IsPaused reports whether g waits for disk space on this node. A finished build never does.
+// isCaughtUpLocked reports whether g is at most one batch behind the log. Even a short log can yield large rows, so g must also have
+// passed its own definition.
+func (f *Folds) isCaughtUpLocked(g *projection.Generation) bool {
+	reached := f.reachedLocked(g.ID)
+	return reached >= g.ID && reached+fold.BatchWindow >= f.core.published.get().position
+}
+
+func (f *Folds) limitLocked(g *projection.Generation) spaceLimit {
+	c := f.core.Catalog()
+	switch {
+	case isNeeded(c, g), f.isCaughtUpLocked(g):
+		return limitFull
+	case f.reachedLocked(g.ID) < f.purgeNeeds[g.ID], slices.ContainsFunc(activatedWith(c, g), c.HasErased):
+		return limitNoSpare
+	}
+	return limitTight
+}
+
+// IsPaused reports whether g has events to fold, but waits for disk space on this node.
 func (f *Folds) IsPaused(g *projection.Generation) bool {
+	isFoldedByApply := g.Live > 0 && g.Guarding()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.lacksSpaceLocked(g, f.core.opts.Room)
+	return !isFoldedByApply && f.reachedLocked(g.ID) < f.core.published.get().position && f.lacksSpaceLocked(g, f.core.opts.Room)
 }
 
-// lacksSpaceLocked implements IsPaused. It calls room only if necessary, because that may be a system call.
+// lacksSpaceLocked reports whether the next batch of g must wait. It calls room only if necessary, because that may be a system call.
 func (f *Folds) lacksSpaceLocked(g *projection.Generation, room func() space.Room) bool {
-	return f.overdrawn[g.ID] >= maxOverdraft && f.isBelowLimitLocked(g, room())
-}
-
-// isBelowLimitLocked reports whether the writes of g count towards maxOverdraft.
-func (f *Folds) isBelowLimitLocked(g *projection.Generation, room space.Room) bool {
-	if !room.Full && !room.IsTight() {
+	if len(f.spaceUses) == 0 {
 		return false
 	}
-	current := f.core.published.get()
-	reached := f.reachedLocked(g.ID)
-	// Even a short log can yield large rows, so a generation must also have passed its own definition.
-	isCaughtUp := reached >= g.ID && reached+fold.BatchWindow >= current.position
-	switch {
-	case isCaughtUp:
+	// After a restart, only its first batch shows how far a live generation is behind. A refold reports no progress until it ends.
+	mayBeCaughtUp := f.reachedLocked(g.ID) == 0 && (g.Live > 0 || g.SharesRecords())
+	if !f.spaceUses[g.Origin()].isLarge && (mayBeCaughtUp || f.isCaughtUpLocked(g)) {
 		return false
-	case !isOptionalBuild(current.catalog, g):
-		return room.Full
-	case reached < f.purgeNeeds[g.ID]:
-		return room.Spare() <= 0
 	}
-	return true
+	limit, overdraft := f.limitLocked(g), 0
+	for _, use := range f.spaceUses {
+		if use.limit == limit {
+			overdraft += use.overdraft
+		}
+	}
+	return overdraft >= maxOverdraft && limit.isPassed(room())
 }
 
-// noteWritten records the size of a batch of g.
-func (f *Folds) noteWritten(g *projection.Generation, size int) {
-	if size == 0 {
+// noteWritten records the size of a batch of g. hasMore means that the batch has not reached the end of the log.
+func (f *Folds) noteWritten(g *projection.Generation, size int, hasMore bool) {
+	room := sync.OnceValue(f.core.opts.Room)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if size == 0 && len(f.spaceUses) == 0 {
 		return
 	}
-	room := f.core.opts.Room()
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.isBelowLimitLocked(g, room) {
-		f.overdrawn[g.ID] += size
+	// An overdraft ends when the disk is above its limit again.
+	maps.DeleteFunc(f.spaceUses, func(_ uint64, use spaceUse) bool { return use.overdraft > 0 && !use.limit.isPassed(room()) })
+
+	use := spaceUse{limit: f.limitLocked(g)}
+	isBelowLimit := use.limit.isPassed(room())
+	use.isLarge = size >= largeBatchBytes && (hasMore || isBelowLimit)
+	if earlier := f.spaceUses[g.Origin()]; earlier.limit == use.limit {
+		use.overdraft = earlier.overdraft
+	}
+	if isBelowLimit && (use.isLarge || !f.isCaughtUpLocked(g)) {
+		use.overdraft += size
+	}
+	if use.isLarge || use.overdraft > 0 {
+		f.spaceUses[g.Origin()] = use
 	} else {
-		delete(f.overdrawn, g.ID)
+		delete(f.spaceUses, g.Origin())
 	}
 }
 
@@ -94,5 +154,5 @@ func (f *Folds) notePurgeNeeds(g *projection.Generation, position uint64) {
 // much less at a time.
 func (f *Folds) lacksSpaceForWindow(g *projection.Generation) bool {
 	room := f.core.opts.Room()
-	return room.Full || room.IsTight() && isOptionalBuild(f.core.Catalog(), g)
+	return room.Full || room.IsTight() && !isNeeded(f.core.Catalog(), g)
 }

@@ -57,9 +57,12 @@ func runDiskScript(t *testing.T, script func(*testing.T, *diskScript)) {
 // appendLarge appends events whose copies exceed what a small projection may write.
 func (s *diskScript) appendLarge() {
 	for i := range 200 {
-		large := One(fmt.Sprint("large-", i), "Stored", func(e *event.Event) { e.Data = fmt.Appendf(nil, `{"text":"%050000d"}`, 0) })
-		Decided(s.t, s.m, s.l.Add(Appended(large)))
+		Decided(s.t, s.m, s.l.Add(Appended(largeAppend(i))))
 	}
+}
+
+func largeAppend(i int) event.Append {
+	return One(fmt.Sprint("large-", i), "Stored", func(e *event.Event) { e.Data = fmt.Appendf(nil, `{"text":"%050000d"}`, 0) })
 }
 
 // build defines a projection without activating it.
@@ -148,15 +151,66 @@ func TestFolds_DiskSpaceForDeletion(t *testing.T) {
 	})
 }
 
-// What has caught up never pauses: an active projection serves reads, and a finished build can be activated.
+// An erasure also waits for the first build of a projection, but no reads do, so that build leaves the reserve.
+func TestFolds_DiskSpaceForErasureInFirstBuild(t *testing.T) {
+	runDiskScript(t, func(t *testing.T, s *diskScript) {
+		s.appendLarge()
+		s.appendLarge()
+		last := s.m.Position()
+		s.build(diskAtLimit, "copies", copiesDefinition)
+		s.expect(diskAtLimit, "copies", true)
+		s.accept(Erasing(t, s.m, last), nil)
+		s.expect(diskAtLimit, "copies", true)
+		s.expect(diskTight, "copies", false)
+	})
+}
+
+// Builds share one overdraft, which the deletion of a build returns.
+func TestFolds_DiskSpaceOfManyBuilds(t *testing.T) {
+	runDiskScript(t, func(t *testing.T, s *diskScript) {
+		s.appendLarge()
+		s.build(diskTight, "first", copiesDefinition)
+		s.expect(diskTight, "first", true)
+		s.build(diskTight, "second", copiesDefinition)
+		s.expect(diskTight, "second", true)
+		folded := func() uint64 { return s.m.Folds().Folded(s.m.Catalog().Newest("second").ID).Position }
+		if got := folded(); got != 0 {
+			t.Errorf("beside a paused build, another one has reached position %d, want 0", got)
+		}
+		s.accept(event.SystemCommand(event.StreamProjections, event.TypeProjectionDeleted, event.ProjectionDeleted{Name: "first"}))
+		s.expect(diskTight, "second", true)
+		if folded() == 0 {
+			t.Error("after the deletion of the first build, the second has not begun")
+		}
+	})
+}
+
+// An active projection and a finished build may use the reserve. On a full disk they pause, unless they write little.
 func TestFolds_DiskSpaceWhenCaughtUp(t *testing.T) {
 	runDiskScript(t, func(t *testing.T, s *diskScript) {
 		Define(t, s.l, s.m, "active", copiesDefinition)
 		s.build(diskAmple, "finished", copiesDefinition)
 		s.expect(diskAmple, "finished", false)
-		s.free.Store(diskFull)
-		s.appendLarge()
-		s.expect(diskFull, "active", false)
-		s.expect(diskFull, "finished", false)
+		Define(t, s.l, s.m, "small", TotalDefinition)
+		appendBursts := func(freeBytes int64) {
+			s.free.Store(freeBytes)
+			for range 10 {
+				burst := largeAppend(0)
+				for i := 1; i < 20; i++ {
+					burst.Events = append(burst.Events, largeAppend(i).Events...)
+				}
+				Decided(t, s.m, s.l.Add(Appended(burst)))
+				depositMany(t, s.l, s.m, 1)
+				synctest.Wait()
+			}
+		}
+		appendBursts(diskReserve - 1)
+		s.expect(diskReserve-1, "active", false)
+		s.expect(diskReserve-1, "finished", false)
+		appendBursts(diskFull)
+		s.expect(diskFull, "active", true)
+		s.expect(diskFull, "finished", true)
+		s.expect(diskFull, "small", false)
+		s.expect(diskReserve-1, "active", false)
 	})
 }

@@ -133,7 +133,7 @@ func TestDelete_ReasonsToWait(t *testing.T) {
 func TestDelete_RowHistoryWaitsForMatchingBuilds(t *testing.T) {
 	for category, wantDone := range map[string]bool{"user": true, "order": false} {
 		s := newShop(t, func(o *fsm.Options) {
-			o.Room = func() space.Room { return space.Room{Free: 1, Reserve: 1} } // pauses large builds
+			o.Room = func() space.Room { return space.Room{Free: 75, Reserve: 100} } // pauses large builds
 		})
 		for i := range 200 {
 			s.commit(Appended(One(fmt.Sprint(category, "-large", i), "Stored", func(e *event.Event) { e.Data = fmt.Appendf(nil, `{"text":"%050000d"}`, 0) })))
