@@ -2,6 +2,9 @@ package fsm
 
 import "context"
 
+// clusterVersionVirtualTables allows virtual sstables in the state, which the purge of an earlier release would not rewrite.
+const clusterVersionVirtualTables = 13
+
 // DropCount returns a number that increases whenever the records of an obsolete generation or consumer group have been deleted.
 func (s *Storage) DropCount() uint64 { return s.folds.dropCount.Load() }
 
@@ -23,5 +26,20 @@ func (s *Storage) CompactDropped(ctx context.Context) error {
 		return err
 	}
 	defer img.release()
+	if err := s.exciseDropped(ctx, img); err != nil {
+		return err
+	}
 	return img.index.CompactDropped(ctx)
+}
+
+// exciseDropped must precede every purge of the index, whose compactions could otherwise fill the disk with copies of dropped records.
+func (s *Storage) exciseDropped(ctx context.Context, img *image) error {
+	current := s.core.published.get()
+	if current.member.version < clusterVersionVirtualTables {
+		return nil
+	}
+	return img.index.ExciseDropped(ctx, func(id uint64) bool {
+		isShared := id == 0 // extracts and the index of timers
+		return !isShared && id <= current.position && !current.catalog.HasOrigin(id) && !current.groups.Has(id)
+	})
 }

@@ -284,6 +284,9 @@ func (s *Storage) PurgeRows(ctx context.Context, through, replacementCount uint6
 	if err != nil {
 		return err
 	}
+	if err := s.exciseDropped(ctx, img); err != nil {
+		return err
+	}
 	if err := img.index.Purge(ctx, ranges); err != nil {
 		return err
 	}

@@ -104,13 +104,22 @@ func (s *store) purgeTables(ctx context.Context, ranges []KeyRange) error {
 	if err != nil {
 		return fmt.Errorf("an older view of the index is still open: %w", err)
 	}
-	err = pollUntil(ctx, func() (bool, error) { return s.isPurgingTables.CompareAndSwap(false, true), nil })
+	unlock, err := s.lockTables(ctx)
 	if err != nil {
-		return fmt.Errorf("another purge is still running: %w", err)
+		return err
 	}
-	defer s.isPurgingTables.Store(false)
+	defer unlock()
 	p := tablePurge{store: s, ranges: slices.Clone(ranges)}
 	return s.guard(func() error { return p.run(ctx) })
+}
+
+// lockTables waits until no tablePurge or excision runs, and excludes others until unlock is called.
+func (s *store) lockTables(ctx context.Context) (unlock func(), err error) {
+	err = pollUntil(ctx, func() (bool, error) { return s.isPurgingTables.CompareAndSwap(false, true), nil })
+	if err != nil {
+		return nil, fmt.Errorf("another purge is still running: %w", err)
+	}
+	return func() { s.isPurgingTables.Store(false) }, nil
 }
 
 // rotateLogFiles makes Pebble rotate its WAL and MANIFEST until the given files are deleted. A MANIFEST can hold erased

@@ -76,7 +76,7 @@ func (p *tablePurge) recordTables(ctx context.Context) error {
 	for _, t := range slices.Concat(levels...) {
 		p.maxSeqNum = max(p.maxSeqNum, uint64(t.LargestSeqNum))
 		p.existed[uint64(t.FileNum)] = true
-		if t.Properties.NumRangeDeletions > 0 {
+		if hasDroppedRows(&t) {
 			p.ranges = append(p.ranges, rowsOfTable(&t))
 		}
 	}
@@ -143,7 +143,7 @@ func (p *tablePurge) rewriteLastLevel(ctx context.Context) error {
 		return err
 	}
 	for _, t := range levels[len(levels)-1] {
-		hasOldVersions := t.Properties.NumDeletions > 0 || t.Properties.SnapshotPinnedKeys > 0
+		hasOldVersions := t.Properties.NumDeletions > 0 || t.Properties.SnapshotPinnedKeys > 0 || t.Virtual
 		// A compaction into the last level resets sequence numbers. A new table without that sign may have been moved there.
 		wasRewritten := !p.existed[uint64(t.FileNum)] && t.SmallestSeqNum == 0
 		if !hasOldVersions || wasRewritten || !slices.ContainsFunc(p.ranges, rowsOfTable(&t).overlaps) {

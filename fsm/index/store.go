@@ -68,7 +68,7 @@ type store struct {
 	purges atomic.Int32
 	// isFreeingSpace is set while CompactDropped runs.
 	isFreeingSpace atomic.Bool
-	// isPurgingTables is set while a tablePurge runs, and excludes a second one.
+	// isPurgingTables is the lock of lockTables.
 	isPurgingTables atomic.Bool
 	// hasUnflushedDrop is true if the tombstone of a DropRows may be in no table yet.
 	hasUnflushedDrop atomic.Bool
