@@ -3,7 +3,6 @@ package fsm
 import (
 	"maps"
 	"slices"
-	"sync"
 
 	"cairn/fsm/fold"
 	"cairn/fsm/projection"
@@ -18,14 +17,15 @@ import (
 //	a removal                    no spare space    the reserve remains
 //	reads or its activation      a full disk       the node can still start, and delete the projection
 //
-// All generations with the same limit may together write maxOverdraft below it. Then they pause, except for those that keep up with
-// the log in small batches. A paused generation resumes within sweepEvery.
+// A batch is checked before it is written. If it would pass the limit, it must fit into the node's overdraft for that limit, or be
+// a small batch at the end of the log. Otherwise it is discarded, and the generation pauses until a batch of that size fits. It then
+// resumes within sweepEvery.
 
 const (
-	// maxOverdraft is how many bytes a node may write below one limit. It lets a small projection catch up on any disk.
+	// maxOverdraft is how many bytes all generations together may write below one limit. It lets a small projection catch up on any disk.
 	maxOverdraft = 4 << 20
-	// largeBatchBytes is the size from which a batch is not small.
-	largeBatchBytes = 512 << 10
+	// maxSmallBatch is the size in bytes up to which a batch at the end of the log is always written.
+	maxSmallBatch = 512 << 10
 )
 
 // spaceLimit is a row of the table above.
@@ -37,21 +37,26 @@ const (
 	limitFull
 )
 
-func (l spaceLimit) isPassed(room space.Room) bool {
-	switch l {
-	case limitTight:
-		return room.Full || room.IsTight()
-	case limitNoSpare:
-		return room.Full || room.Spare() <= 0
+// isPassed reports whether the disk is below l after a batch of this size, which is written to the WAL and then to a table.
+func (l spaceLimit) isPassed(room space.Room, size int) bool {
+	room.Free -= 2 * int64(size)
+	switch {
+	case room.Reserve == 0: // the free space is unknown
+		return false
+	case room.Full:
+		return true
+	case l == limitTight:
+		return room.IsTight()
+	case l == limitNoSpare:
+		return room.Spare() <= 0
 	}
-	return room.Full
+	return room.Free < room.Reserve/2
 }
 
-// spaceUse describes the recent writes to the records with one origin.
-type spaceUse struct {
-	limit     spaceLimit
-	overdraft int  // bytes written below limit
-	isLarge   bool // the last batch was large, and either left events to fold or was written below limit
+// overdraft identifies the bytes that were written below a limit to the records with an origin.
+type overdraft struct {
+	origin uint64
+	limit  spaceLimit
 }
 
 // activatedWith returns g and the builds that can only go live together with it.
@@ -71,76 +76,73 @@ func isNeeded(c *projection.Catalog, g *projection.Generation) bool {
 	})
 }
 
-// isCaughtUpLocked reports whether g is at most one batch behind the log. Even a short log can yield large rows, so g must also have
-// passed its own definition.
-func (f *Folds) isCaughtUpLocked(g *projection.Generation) bool {
-	reached := f.reachedLocked(g.ID)
-	return reached >= g.ID && reached+fold.BatchWindow >= f.core.published.get().position
+// isCaughtUp reports whether g is at most one batch behind the log at a position. Even a short log can yield large rows, so a build
+// must also have passed its own definition.
+func (f *Folds) isCaughtUp(g *projection.Generation, position uint64) bool {
+	isBuilt := g.Live > 0 || position >= g.ID
+	return isBuilt && position+fold.BatchWindow >= f.core.published.get().position
 }
 
 func (f *Folds) limitLocked(g *projection.Generation) spaceLimit {
 	c := f.core.Catalog()
+	reached := f.reachedLocked(g.ID)
 	switch {
-	case isNeeded(c, g), f.isCaughtUpLocked(g):
+	case isNeeded(c, g), f.isCaughtUp(g, reached):
 		return limitFull
-	case f.reachedLocked(g.ID) < f.purgeNeeds[g.ID], slices.ContainsFunc(activatedWith(c, g), c.HasErased):
+	case reached < f.purgeNeeds[g.ID], slices.ContainsFunc(activatedWith(c, g), c.HasErased):
 		return limitNoSpare
 	}
 	return limitTight
 }
 
-// IsPaused reports whether g has events to fold, but waits for disk space on this node.
-func (f *Folds) IsPaused(g *projection.Generation) bool {
-	isFoldedByApply := g.Live > 0 && g.Guarding()
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return !isFoldedByApply && f.reachedLocked(g.ID) < f.core.published.get().position && f.lacksSpaceLocked(g, f.core.opts.Room)
-}
-
-// lacksSpaceLocked reports whether the next batch of g must wait. It calls room only if necessary, because that may be a system call.
-func (f *Folds) lacksSpaceLocked(g *projection.Generation, room func() space.Room) bool {
-	if len(f.spaceUses) == 0 {
-		return false
-	}
-	// After a restart, only its first batch shows how far a live generation is behind. A refold reports no progress until it ends.
-	mayBeCaughtUp := f.reachedLocked(g.ID) == 0 && (g.Live > 0 || g.SharesRecords())
-	if !f.spaceUses[g.Origin()].isLarge && (mayBeCaughtUp || f.isCaughtUpLocked(g)) {
-		return false
-	}
-	limit, overdraft := f.limitLocked(g), 0
-	for _, use := range f.spaceUses {
-		if use.limit == limit {
-			overdraft += use.overdraft
+// fitsLocked reports whether a batch leaves the disk above limit, or fits into the overdraft.
+func (f *Folds) fitsLocked(limit spaceLimit, room space.Room, size int) bool {
+	total := size
+	for o, written := range f.overdrafts {
+		if o.limit == limit {
+			total += written
 		}
 	}
-	return overdraft >= maxOverdraft && limit.isPassed(room())
+	return total <= maxOverdraft || !limit.isPassed(room, size)
 }
 
-// noteWritten records the size of a batch of g. hasMore means that the batch has not reached the end of the log.
-func (f *Folds) noteWritten(g *projection.Generation, size int, hasMore bool) {
-	room := sync.OnceValue(f.core.opts.Room)
+// admit implements fold.Batch.Admit for the batch of g that begins after position from.
+func (f *Folds) admit(g *projection.Generation, from uint64, size int) error {
+	if size == 0 || size <= maxSmallBatch && f.isCaughtUp(g, from) {
+		return nil
+	}
+	room := f.core.opts.Room()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if size == 0 && len(f.spaceUses) == 0 {
-		return
+	maps.DeleteFunc(f.overdrafts, func(o overdraft, _ int) bool { return !o.limit.isPassed(room, maxOverdraft) })
+	limit := f.limitLocked(g)
+	if !f.fitsLocked(limit, room, size) {
+		f.refused[g.Origin()] = size
+		delete(f.caches, g.ID)
+		return errInterrupted
 	}
-	// An overdraft ends when the disk is above its limit again.
-	maps.DeleteFunc(f.spaceUses, func(_ uint64, use spaceUse) bool { return use.overdraft > 0 && !use.limit.isPassed(room()) })
+	if limit.isPassed(room, size) {
+		f.overdrafts[overdraft{g.Origin(), limit}] += size
+	}
+	return nil
+}
 
-	use := spaceUse{limit: f.limitLocked(g)}
-	isBelowLimit := use.limit.isPassed(room())
-	use.isLarge = size >= largeBatchBytes && (hasMore || isBelowLimit)
-	if earlier := f.spaceUses[g.Origin()]; earlier.limit == use.limit {
-		use.overdraft = earlier.overdraft
+// IsPaused reports whether g waits for disk space on this node.
+func (f *Folds) IsPaused(g *projection.Generation) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.lacksSpaceLocked(g, f.core.opts.Room)
+}
+
+// lacksSpaceLocked implements IsPaused, and ends the pause if the refused batch now fits. It calls room only if necessary, because that
+// may be a system call.
+func (f *Folds) lacksSpaceLocked(g *projection.Generation, room func() space.Room) bool {
+	size, wasRefused := f.refused[g.Origin()]
+	if wasRefused && !f.fitsLocked(f.limitLocked(g), room(), size) {
+		return true
 	}
-	if isBelowLimit && (use.isLarge || !f.isCaughtUpLocked(g)) {
-		use.overdraft += size
-	}
-	if use.isLarge || use.overdraft > 0 {
-		f.spaceUses[g.Origin()] = use
-	} else {
-		delete(f.spaceUses, g.Origin())
-	}
+	delete(f.refused, g.Origin())
+	return false
 }
 
 // notePurgeNeeds records that the purge of deleted rows waits until g has reached position.

@@ -20,7 +20,7 @@ import (
 
 // Amounts of free space, in bytes.
 const (
-	diskReserve = 100
+	diskReserve = 1 << 30
 	diskAmple   = 10 * diskReserve
 	diskTight   = diskReserve + diskReserve/4
 	diskAtLimit = diskReserve + 1 // appends are about to stop
@@ -55,10 +55,20 @@ func runDiskScript(t *testing.T, script func(*testing.T, *diskScript)) {
 }
 
 // appendLarge appends events whose copies exceed what a small projection may write.
-func (s *diskScript) appendLarge() {
-	for i := range 200 {
+func (s *diskScript) appendLarge() { s.appendCopies(200) }
+
+// appendCopies appends events of 50 kB.
+func (s *diskScript) appendCopies(count int) {
+	for i := range count {
 		Decided(s.t, s.m, s.l.Add(Appended(largeAppend(i))))
 	}
+}
+
+func largeBurst(count int) (burst event.Append) {
+	for i := range count {
+		burst.Events = append(burst.Events, largeAppend(i).Events...)
+	}
+	return burst
 }
 
 func largeAppend(i int) event.Append {
@@ -155,7 +165,6 @@ func TestFolds_DiskSpaceForDeletion(t *testing.T) {
 func TestFolds_DiskSpaceForErasureInFirstBuild(t *testing.T) {
 	runDiskScript(t, func(t *testing.T, s *diskScript) {
 		s.appendLarge()
-		s.appendLarge()
 		last := s.m.Position()
 		s.build(diskAtLimit, "copies", copiesDefinition)
 		s.expect(diskAtLimit, "copies", true)
@@ -168,20 +177,25 @@ func TestFolds_DiskSpaceForErasureInFirstBuild(t *testing.T) {
 // Builds share one overdraft, which the deletion of a build returns.
 func TestFolds_DiskSpaceOfManyBuilds(t *testing.T) {
 	runDiskScript(t, func(t *testing.T, s *diskScript) {
-		s.appendLarge()
+		s.appendCopies(60)
 		s.build(diskTight, "first", copiesDefinition)
-		s.expect(diskTight, "first", true)
+		s.expect(diskTight, "first", false)
 		s.build(diskTight, "second", copiesDefinition)
 		s.expect(diskTight, "second", true)
-		folded := func() uint64 { return s.m.Folds().Folded(s.m.Catalog().Newest("second").ID).Position }
-		if got := folded(); got != 0 {
-			t.Errorf("beside a paused build, another one has reached position %d, want 0", got)
-		}
 		s.accept(event.SystemCommand(event.StreamProjections, event.TypeProjectionDeleted, event.ProjectionDeleted{Name: "first"}))
-		s.expect(diskTight, "second", true)
-		if folded() == 0 {
-			t.Error("after the deletion of the first build, the second has not begun")
-		}
+		s.expect(diskTight, "second", false)
+	})
+}
+
+// A batch that would take the disk from above the limit to below it is not written.
+func TestFolds_DiskSpaceForLargeBatch(t *testing.T) {
+	runDiskScript(t, func(t *testing.T, s *diskScript) {
+		const justAboveFull = diskReserve/2 + 1
+		s.free.Store(justAboveFull)
+		Define(t, s.l, s.m, "active", copiesDefinition)
+		Decided(t, s.m, s.l.Add(Appended(largeBurst(100))))
+		s.expect(justAboveFull, "active", true)
+		s.expect(diskReserve-1, "active", false)
 	})
 }
 
@@ -195,11 +209,7 @@ func TestFolds_DiskSpaceWhenCaughtUp(t *testing.T) {
 		appendBursts := func(freeBytes int64) {
 			s.free.Store(freeBytes)
 			for range 10 {
-				burst := largeAppend(0)
-				for i := 1; i < 20; i++ {
-					burst.Events = append(burst.Events, largeAppend(i).Events...)
-				}
-				Decided(t, s.m, s.l.Add(Appended(burst)))
+				Decided(t, s.m, s.l.Add(Appended(largeBurst(20))))
 				depositMany(t, s.l, s.m, 1)
 				synctest.Wait()
 			}

@@ -79,7 +79,8 @@ func (f *Folds) forget(ended func(generation uint64) bool) {
 	maps.DeleteFunc(f.windows, func(id uint64, _ windowPlan) bool { return ended(id) })
 	maps.DeleteFunc(f.batchNext, func(id uint64, _ bool) bool { return ended(id) })
 	maps.DeleteFunc(f.dense, func(id uint64, _ bool) bool { return ended(id) })
-	maps.DeleteFunc(f.spaceUses, func(id uint64, _ spaceUse) bool { return ended(id) })
+	maps.DeleteFunc(f.overdrafts, func(o overdraft, _ int) bool { return ended(o.origin) })
+	maps.DeleteFunc(f.refused, func(id uint64, _ int) bool { return ended(id) })
 	maps.DeleteFunc(f.purgeNeeds, func(id, _ uint64) bool { return ended(id) })
 	maps.DeleteFunc(f.catchUps, func(id uint64, _ *catchUp) bool { return ended(id) })
 }

@@ -64,7 +64,8 @@ type Batch struct {
 	Resolver
 	Log *eventlog.Log // used to read deletion events
 
-	WrittenBytes int // Fold sets it to the size of the records that it has changed
+	// Admit is called with the size of the changed records before they are written. An error aborts the batch. It may be nil.
+	Admit func(size int) error
 
 	isReference bool // see FoldUpTo
 }
@@ -130,6 +131,11 @@ func (b *Batch) Fold(events eventSource, from, through uint64) (reached uint64, 
 	if changesOnlyCursor && from/CursorEvery == through/CursorEvery {
 		return through, nil
 	}
+	if b.Admit != nil {
+		if err := b.Admit(rows.Changes.Size); err != nil {
+			return 0, err
+		}
+	}
 	pairs, err := BoundUnkeyed(b.Generation, rows.Changes.Pairs, b.Store)
 	if err != nil {
 		return 0, err
@@ -144,7 +150,6 @@ func (b *Batch) Fold(events eventSource, from, through uint64) (reached uint64, 
 	if b.Large != nil {
 		b.Large.Note(pairs)
 	}
-	b.WrittenBytes = rows.Changes.Size
 	return through, b.Store.WriteRows(pairs)
 }
 

@@ -102,7 +102,7 @@ func stateText(p *client.Projection) string {
 	case p.Blocked != nil:
 		return fmt.Sprintf("blocked by the event at position %d", p.Blocked.Position)
 	case slowestNode(p).Paused:
-		return fmt.Sprintf("%s %d %%, %s", p.State, percent(p.Progress), pausedText(slowestNode(p).Node))
+		return fmt.Sprintf("%s %d %%, %s", p.State, percent(slowestNode(p).Progress), pausedText(slowestNode(p).Node))
 	}
 	return fmt.Sprintf("%s %d %%", p.State, percent(p.Progress))
 }
