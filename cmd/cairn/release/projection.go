@@ -150,7 +150,7 @@ func (p *planner) tryProjection(ctx context.Context, s *Step, d *definitions.Pro
 	}
 	s.recordTrial(&trial.Trial, trial.Refusals)
 	if trial.Refusal != "" {
-		return s.judge(trial.Refusal + ", which only 'cairn projection apply --force' offers")
+		return s.judge(trial.Refusal + " (only 'cairn projection apply' has --force)")
 	}
 	return nil
 }
