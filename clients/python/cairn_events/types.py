@@ -1425,6 +1425,9 @@ class Projection(_Projection, total=False):
     programs which predate it can still read that. Omitted if the projection follows the latest versions."""
     edition: int
     """The edition of the definition, if it has one. `definition` omits this member too."""
+    under_edition: bool
+    """The projection was released under an edition, so every route needs consent to stop its rows or to
+    change guarded or awaited values."""
     type_names: dict[str, str]
     """The value of `event.type` in the rules, for each name of a renamed type where the two differ. Without
     an edition, it depends on when the rules were written."""

@@ -1508,6 +1508,11 @@ export type Projection = {
     /** The edition of the definition, if it has one. `definition` omits this member too. */
     edition?: number;
     /**
+     * The projection was released under an edition, so every route needs consent to stop its rows or to change
+     * guarded or awaited values.
+     */
+    under_edition?: boolean;
+    /**
      * The value of `event.type` in the rules, for each name of a renamed type where the two differ. Without an
      * edition, it depends on when the rules were written.
      */
