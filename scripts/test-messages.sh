@@ -6,6 +6,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 receiver='\b(t|b|f|tb|rt)\.'
 format_without_words='(Errorf|Fatalf)\("(%[-+# 0-9.]*[a-zA-Z]|\\[nt]|[^a-zA-Z"%\\])*",'
+# shellcheck disable=SC2016 # the backticks belong to the pattern
 only_values='(Error|Fatal)\([^"`(]*,[^"`]*\)$'
 wordless="$receiver($format_without_words|$only_values)"
 
