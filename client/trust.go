@@ -27,6 +27,9 @@ func explainTrust(node string, err error) error {
 	case errors.As(err, &certErr) && certErr.Reason == x509.Expired && time.Now().Before(certErr.Cert.NotBefore):
 		text = fmt.Sprintf("has a certificate that is not valid before %s; is the clock of this machine right?",
 			certErr.Cert.NotBefore.Format(time.RFC3339))
+	case errors.As(err, &certErr) && certErr.Reason == x509.Expired && isIssuer(certErr.Cert, err):
+		text = fmt.Sprintf("has a certificate whose CA %q expired at %s; replace that CA in --ca FILE, CAIRN_CA or Config.CA, or in the node's chain",
+			certErr.Cert.Subject, certErr.Cert.NotAfter.Format(time.RFC3339))
 	case errors.As(err, &certErr) && certErr.Reason == x509.Expired:
 		text = fmt.Sprintf("has a certificate that expired at %s; renew it, and the running node loads the new one",
 			certErr.Cert.NotAfter.Format(time.RFC3339))
@@ -36,6 +39,12 @@ func explainTrust(node string, err error) error {
 		return err
 	}
 	return &trustError{node + " " + text, err}
+}
+
+// isIssuer reports whether c, which a failed verification blames, is a CA rather than the node's own certificate.
+func isIssuer(c *x509.Certificate, err error) bool {
+	var failure *tls.CertificateVerificationError
+	return errors.As(err, &failure) && len(failure.UnverifiedCertificates) > 0 && !c.Equal(failure.UnverifiedCertificates[0])
 }
 
 type trustError struct {

@@ -112,7 +112,7 @@ cmp prod/db1/node.key machines/db1/etc/cairn/node.key
 [[ $(cairn cluster status -o text) != *certificate* ]]
 cp expired.pem machines/db2/etc/cairn/node.crt
 cp expired.pem machines/db2/etc/cairn/node.key
-sees 'the certificate of db2 has expired at 2000-' cairn cluster status -o text --node https://db1:7070 --pin --context prod
+sees 'the certificate of db2, or its CA, has expired at 2000-' cairn cluster status -o text --node https://db1:7070 --pin --context prod
 `
 
 // All blocks of docs/deploy.md work, from top to bottom, and at most twelve commands lead to the first append.

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/pem"
 	"fmt"
 	"math/big"
@@ -172,6 +173,38 @@ func serveSocket(t *testing.T, handler http.Handler) string {
 		<-served
 	})
 	return "unix:" + path
+}
+
+// If only the CA has expired, renewing the node's certificate does not help, so the error names the CA.
+func TestClient_ExpiredCA(t *testing.T) {
+	shown, _ := certificate(t, time.Now().Add(time.Hour), "127.0.0.1")
+	key := shown.PrivateKey.(*ecdsa.PrivateKey)
+	leaf, err := x509.ParseCertificate(shown.Certificate[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	authority := &x509.Certificate{
+		SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: "Old Root"},
+		NotAfter: time.Date(2001, 2, 3, 0, 0, 0, 0, time.UTC), IsCA: true, BasicConstraintsValid: true,
+	}
+	ca, err := x509.CreateCertificate(rand.Reader, authority, authority, key.Public(), key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	shown.Certificate[0], err = x509.CreateCertificate(rand.Reader, leaf, authority, key.Public(), key)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	c := newClient(t, func(c *client.Config) {
+		c.CA = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: ca})
+		c.RetryFor = -1
+	}, serveTLS(t, newNode(t), shown))
+	_, err = c.Cluster(clienttest.Context(t))
+	want := `whose CA "CN=Old Root" expired at 2001-02-03`
+	if !client.IsUntrusted(err) || !strings.Contains(err.Error(), want) {
+		t.Errorf("error = %v, want a rejected certificate %s", err, want)
+	}
 }
 
 // The error says what is wrong with a certificate or an address, and what to do about it.

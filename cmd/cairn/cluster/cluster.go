@@ -230,7 +230,8 @@ func diskText(s *client.Cluster) string {
 // uses the same threshold.
 const certificateNotice = 14 * 24 * time.Hour
 
-// certificateText lists certificates that have expired or soon will. It returns "" if there are none.
+// certificateText lists certificates that have expired or soon will. It returns "" if there are none. A node reports only the
+// earliest date of its certificates, their chains and their CAs.
 func certificateText(s *client.Cluster) string {
 	text := ""
 	now := cmp.Or(s.Time, time.Now())
@@ -243,7 +244,7 @@ func certificateText(s *client.Cluster) string {
 		if until.Before(now) {
 			verb = "has expired"
 		}
-		text += fmt.Sprintf("the certificate of %s %s at %s: replace its files, and the running node loads them\n",
+		text += fmt.Sprintf("the certificate of %s, or its CA, %s at %s: replace the one with that date, and the running node loads it\n",
 			words.Printable(cli.MemberName(s, m)), verb, until.Local().Format("2006-01-02 15:04:05"))
 	}
 	return text

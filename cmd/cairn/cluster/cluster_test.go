@@ -24,8 +24,13 @@ func TestCertificateText(t *testing.T) {
 		{ID: "plain"}, {ID: "fine", CertificateExpires: now.AddDate(0, 0, 15)},
 		{ID: "soon", CertificateExpires: now.AddDate(0, 0, 13)}, {ID: "over", CertificateExpires: now.Add(-time.Second)},
 	}})
-	if strings.Count(text, "\n") != 2 || !strings.Contains(text, "of soon expires at 2030-06-28") || !strings.Contains(text, "of over has expired at 2030-06-15") {
-		t.Error(text)
+	if strings.Count(text, "\n") != 2 {
+		t.Errorf("status = %q, want warnings about two nodes", text)
+	}
+	for _, want := range []string{"of soon, or its CA, expires at 2030-06-28", "of over, or its CA, has expired at 2030-06-15"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("status = %q, want it to contain %q", text, want)
+		}
 	}
 }
 
