@@ -192,6 +192,25 @@ func TestOperator(t *testing.T) {
 	}
 }
 
+// During a rotation, a node rejects the secret that the cluster still uses, so the error refers to the node's own file.
+func TestOperator_OtherSecret(t *testing.T) {
+	caller, err := NewOperator([]byte("the old secret"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	node, err := NewOperator([]byte("the new secret"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	now := time.Unix(1_800_000_000, 0)
+	_, err = NewRegistry().Caller(caller.Token(now), node, now)
+	for _, want := range []string{"this node's -secret-file", "during a rotation"} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("error = %v, want it to mention %q", err, want)
+		}
+	}
+}
+
 func TestRegistry(t *testing.T) {
 	r, secret, now := NewRegistry(), NewSecret(), time.Unix(1_800_000_000, 0)
 	take := func(position uint64, stream, typ string, body any) error {

@@ -71,7 +71,7 @@ func (o *Operator) check(token string, now time.Time) (*Caller, error) {
 		signed = signed || hmac.Equal([]byte(token[macStart:]), []byte(mac(key, token[:macStart])))
 	}
 	if !signed {
-		return nil, refuse("it is not signed with the secret of this cluster")
+		return nil, refuse("it is not signed with the secret in this node's -secret-file, which differs between nodes during a rotation")
 	}
 
 	seconds, err := strconv.ParseInt(strings.Trim(token[len(operatorPrefix):macStart], "_"), 10, 64)
