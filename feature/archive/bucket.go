@@ -76,6 +76,7 @@ func NewBucket(place string) (*Bucket, error) {
 		return nil, fmt.Errorf("%s: %w", place, err)
 	}
 	options.MaxRetries = bucketTries
+	options.Transport = listingChecker{options.Transport}
 	client, err := minio.New(endpoint, options)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", place, err)

@@ -154,6 +154,27 @@ func TestBucket_Google(t *testing.T) {
 	}
 }
 
+// A wrong endpoint can answer a listing with status 200 and another document. That must not count as an empty archive, because
+// empty nodes would then start a new log.
+func TestBucket_NotAListing(t *testing.T) {
+	for body, isListing := range map[string]bool{
+		`<?xml version="1.0"?><ListAllMyBucketsResult><Buckets/></ListAllMyBucketsResult>`: false,
+		`<!DOCTYPE html><html><body>Sign in</body></html>`:                                 false,
+		`<Error><Code>InternalError</Code></Error>`:                                        false,
+		`<?xml version="1.0"?><ListBucketResult/>`:                                         true,
+		`<ListObjectsV2Output/>`:                                                           true,
+	} {
+		b := signedBucket(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, body) })
+		_, err := b.List(t.Context(), "a/")
+		if isListing && err != nil {
+			t.Errorf("List of %s = %v, want an empty directory", body, err)
+		}
+		if !isListing && (err == nil || !strings.Contains(err.Error(), "check the endpoint")) {
+			t.Errorf("List of %s = %v, want an error that advises checking the endpoint", body, err)
+		}
+	}
+}
+
 func TestBucket_Cold(t *testing.T) {
 	b := signedBucket(t, func(w http.ResponseWriter, r *http.Request) {
 		if !r.URL.Query().Has("list-type") {
