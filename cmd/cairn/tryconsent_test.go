@@ -71,3 +71,15 @@ func TestProjectionApply_FirstGuardsWithEdition(t *testing.T) {
 		t.Errorf("with --force: got exit code %d and %q, want 0", code, errs)
 	}
 }
+
+// A stored event changes its row even if a guard cannot be evaluated for it, so no row stops.
+func TestProjectionApply_FirstGuardsThatFailForAStoredEvent(t *testing.T) {
+	t.Parallel()
+	n := newTestNode(t)
+	n.ok(t, "", "append", "order-1", "--type", "Paid", "--data", `{"amount":5}`)
+	n.ok(t, "", "append", "order-2", "--type", "Paid", "--data", `{}`)
+	definition := `{"edition":2027,` + strings.Replace(guardedSum("1"), "state.sum < 9000", "event.data.amount > 0", 1)[1:]
+
+	n.expectVerdict(t, definition, "projection try", "projection apply", "")
+	n.ok(t, "", "append", "order-2", "--type", "Paid", "--data", `{"amount":5}`)
+}

@@ -51,7 +51,7 @@ func (t *Result) Refusal() (path, why string) {
 		return "definition", fmt.Sprintf("it has guards and can't fold this example, so it would refuse all such events: %s. "+
 			"With force it is defined anyway", t.Summary().Examples[0])
 	case t.locksRows:
-		return "definition", fmt.Sprintf("it stops rows, to which its guards would then refuse appends: %s. With force it is defined anyway", t.failuresText())
+		return "definition", fmt.Sprintf("it stops rows, to which its guards would then refuse appends: %s. With force it is defined anyway", rowText(*t.firstStop))
 	case t.Failed < t.Tried || t.Failed == t.unfolded:
 		return "", ""
 	case t.KeepsRules && t.Lost == nil: // the same rows have stopped already

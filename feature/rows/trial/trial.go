@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 	"time"
 
 	"cairn/client/api"
@@ -60,9 +61,10 @@ type Result struct {
 	// TypeNameWarnings describes the guards for which the name of a renamed type is ambiguous. Warnings includes them.
 	TypeNameWarnings []string
 
-	indexFaults []string // the part of Warnings that concerns indexes
-	locksRows   bool     // a first definition with an edition and guards stops rows, and no release has consent for that
-	unfolded    int      // the part of Failed that a build skips; see failUnfolded
+	indexFaults []string       // the part of Warnings that concerns indexes
+	firstStop   *api.FailedRow // the first event that stops a row, which a guard's error does not do; or nil
+	locksRows   bool           // a first definition with an edition and guards stops rows, and no release has consent for that
+	unfolded    int            // the part of Failed that a build skips; see failUnfolded
 }
 
 // trial holds the state of one dry run. It is not safe for concurrent use.
@@ -289,6 +291,7 @@ func (t *trial) step(e *event.Event, unknown bool, now []folded) []folded {
 				row := t.openRow(key, false /* unknown */)
 				row.open.Stop(e.Position, err.Error())
 				row.resume(key, true /* isCertain */)
+				t.noteStop(key, e, err)
 			}
 			if !t.isDeleted(e) { // rows.RetainedCheck judges a deleted event, and knows the author's consent
 				t.fail(key, e, err)
@@ -331,6 +334,9 @@ func (t *trial) part(e *event.Event, in *projection.Input, unknown, excused bool
 	switch {
 	case err != nil:
 		row.resume(key, !result.unsure)
+		if !result.unsure {
+			t.noteStop(key, e, err)
+		}
 	case changed && row.open.State().Exists():
 		result.state = row.open.State().JSON()
 	case changed:
@@ -364,6 +370,13 @@ func (t *trial) fail(key string, e *event.Event, why error) {
 		t.Lost = &api.FailedRow{Position: e.Position, Reason: why.Error()}
 	}
 	t.addFailure(key, e, why)
+}
+
+// noteStop records an event at which a build would stop a row.
+func (t *trial) noteStop(key string, e *event.Event, why error) {
+	if t.firstStop == nil {
+		t.firstStop = &api.FailedRow{Key: strings.Clone(key), Position: e.Position, Reason: why.Error()} // the key shares the memory of its event
+	}
 }
 
 // failUnfolded records an event without a key whose type has guards, but no rule. Another such event could not be appended, but a
@@ -438,7 +451,7 @@ func tryDefinition(ctx context.Context, m fsm.Reader, name string, body []byte, 
 		return result, nil
 	}
 	needsConsent := live == nil && definition.Edition > 0 && m.ClusterVersion() >= event.ClusterVersionConsent
-	result.locksRows = needsConsent && g.Guarding() && result.Failed > result.unfolded
+	result.locksRows = needsConsent && g.Guarding() && result.firstStop != nil
 
 	v := m.View(0)
 	defer v.Close()
