@@ -83,3 +83,24 @@ func TestProjectionApply_FirstGuardsThatFailForAStoredEvent(t *testing.T) {
 	n.expectVerdict(t, definition, "projection try", "projection apply", "")
 	n.ok(t, "", "append", "order-2", "--type", "Paid", "--data", `{"amount":5}`)
 }
+
+// An old instance may define the projection as it was before its guards were released.
+func TestProjectionApply_WarnsOfRemovedGuards(t *testing.T) {
+	t.Parallel()
+	const (
+		warning   = "removes the guards for Paid"
+		unguarded = `{"name":"sums","match":{"category":"order"},"init":{"sum":0},"when":{"Paid":"{'sum': state.sum + 1}"}}`
+	)
+	n, dir := newTestNode(t), t.TempDir()
+	putFiles(t, dir, "cairn.yaml", editionLine, "projections/sums.json", guardedSum("1"))
+	n.apply(t, dir, "--yes", 0)
+
+	if code, _, errs := n.run(t, guardedSum("1 + 0"), "projection", "apply", "-f", "-"); code != 0 || strings.Contains(errs, warning) {
+		t.Errorf("a definition that keeps the guards: got exit code %d and %q, want 0 and no warning about them", code, errs)
+	}
+	for _, command := range []string{"try", "apply"} {
+		if code, _, errs := n.run(t, unguarded, "projection", command, "-f", "-", "-o", "text"); code != 0 || !strings.Contains(errs, warning) {
+			t.Errorf("projection %s: got exit code %d and %q, want 0 and the warning %q", command, code, errs, warning)
+		}
+	}
+}

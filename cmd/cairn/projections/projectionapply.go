@@ -45,7 +45,9 @@ every event fails, the definition is rejected unless you use --force. A change t
 the effects of deleted events from the rows is rejected unless you use --drop-deleted.
 
 The build covers the whole log. If a changed definition has guards, and stops a row that the
-live one does not, nodes abandon it unless you use --force.
+live one does not, nodes abandon it unless you use --force. For a projection that was released
+under an edition, that holds for any stopped row, and for changed values that guards or
+waiting workflows read.
 
 The command waits until all projections are live, and reports their stopped rows. Ctrl-C stops
 waiting; the build continues.`,
@@ -58,7 +60,7 @@ waiting; the build continues.`,
 	flags := cmd.Flags()
 	flags.StringArrayVarP(&f.files, "file", "f", nil, "file with definitions, '-' is stdin; repeatable")
 	flags.BoolVar(&f.noWait, "no-wait", false, "don't wait until the projections are live")
-	flags.BoolVar(&f.force, "force", false, "accept a definition that fails for every existing event, or that stops rows with guards")
+	flags.BoolVar(&f.force, "force", false, "accept a definition that fails for every existing event, that stops rows, or that changes values which guards or workflows read")
 	flags.StringSliceVar(&f.dropDeleted, "drop-deleted", nil, "let a change drop deleted events from the totals of this `projection`; repeatable")
 	return cmd
 }

@@ -2,7 +2,10 @@ package trial
 
 import (
 	"context"
+	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"cairn/event"
 	"cairn/fsm"
@@ -12,6 +15,25 @@ import (
 // isCompared reports whether the staged release of c judges a definition by its rows, so that no analysis needs to.
 func isCompared(c *projection.Catalog, d *projection.Definition) bool {
 	return d.Edition > 0 && c.Staged() != nil && c.Staged().Release.Edition > 0
+}
+
+// removedGuardWarnings describes the types that lose all of their guards if g, which has no edition, replaces a projection that was
+// released under one. That changes no row and needs no consent, but it may be an old instance that undoes a release.
+func removedGuardWarnings(c *projection.Catalog, g *projection.Generation) []string {
+	live, _ := c.Find(g.Name)
+	if live == nil || g.Definition().Edition > 0 || !c.UnderEdition(g.Name) {
+		return nil
+	}
+	guards := live.Definition().Guards
+	unguarded := slices.DeleteFunc(slices.Sorted(maps.Keys(guards)), func(typ string) bool {
+		_, isGuarded := g.Concerns(typ)
+		return isGuarded || len(guards[typ]) == 0
+	})
+	if len(unguarded) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("guards: this definition removes the guards for %s from a projection that was released under an edition. "+
+		"If it is outdated, restore them with 'cairn apply'.", strings.Join(unguarded, ", "))}
 }
 
 // statesConverted reports whether g states its version of each type that the pending schemas convert. Otherwise another folder has
