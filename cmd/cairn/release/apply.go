@@ -61,7 +61,9 @@ func (p *Plan) perform(ctx context.Context, s *Step, before func(*Step, bool) er
 		return errConcurrent
 	}
 
-	unseen := replanned.hasFindings() && (s.Provisional || !s.hasFindings())
+	hasNewFindings := replanned.hasFindings() && (s.Provisional || !s.hasFindings())
+	newlyAbandons := replanned.abandons && !s.abandons // the name may have been accepted for a projection's rows
+	unseen := hasNewFindings || newlyAbandons
 	replanned.Rows = s.Rows
 	replanned.Work = s.Work
 	*s = *replanned

@@ -59,6 +59,7 @@ type Step struct {
 	request     api.ReleaseStep         // the step as a node simulates it
 	sample      *api.Attempt            // the trial of a projection, if it covered only the oldest events
 	backlog     int                     // the unacknowledged events of an unmanaged group
+	abandons    bool                    // workers would no longer act on some waiting events
 	converts    bool                    // the step adds a schema with an upcast
 	ofProcess   bool                    // the step adjusts a group that an earlier step creates
 	isImplied   bool                    // see impliedGroups

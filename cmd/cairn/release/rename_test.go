@@ -36,3 +36,27 @@ func TestRename_EventAfterThePlan(t *testing.T) {
 		s.must(s.groupPlan("new", "new").Apply(t.Context(), quiet))
 	})
 }
+
+// The operator may have accepted the name for another effect, such as the rows of a projection with the same name.
+func TestRename_AcceptedEventsAreShown(t *testing.T) {
+	withReleasedSums(t, newest, func(t *testing.T, s shop) {
+		isShownAgain := func(plan *Plan) (isShown bool) {
+			progress := quiet
+			progress.Before = func(_ *Step, unseen bool) error {
+				isShown = unseen
+				return nil
+			}
+			s.must(plan.Apply(t.Context(), progress))
+			return isShown
+		}
+		s.must(s.groupPlan("first").Apply(t.Context(), quiet))
+		plan := s.groupPlan("second", "second")
+		s.pay(1, "order-1", "b", 5, "").Check(t, 201)
+		if !isShownAgain(plan) {
+			t.Error("the step abandoned an event silently, want it shown because the plan had no abandoned event")
+		}
+		if isShownAgain(s.groupPlan("third", "third")) {
+			t.Error("the step was shown again, want no second confirmation because the plan had the abandoned event")
+		}
+	})
+}

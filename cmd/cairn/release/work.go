@@ -71,9 +71,15 @@ func (t *target) noteSkipped(s *Step, all []api.SkippedEvents, unmanaged []strin
 	for _, skipped := range all {
 		effect := fmt.Sprintf("it does not take over %s of %s, which selects the same events but is not in the folder",
 			countedEvents(skipped.Events, "waiting event"), skipped.Group)
-		t.requireConsent(s, effect, t.edition > 0)
+		t.noteLostWork(s, effect)
 	}
 	return all
+}
+
+// noteLostWork records that s abandons waiting events, which needs consent under an edition.
+func (t *target) noteLostWork(s *Step, effect string) {
+	s.abandons = true
+	t.requireConsent(s, effect, t.edition > 0)
 }
 
 // noteUnmanagedBacklogs lists the events that wait in unmanaged groups if the plan creates a group, which may be meant to replace
@@ -112,9 +118,9 @@ func (t *target) noteAbandoned(s *Step, events int) {
 	switch {
 	case events == 0:
 	case s.Kind == "process":
-		t.requireConsent(s, "it abandons "+countedEvents(events, "waiting event")+" that would have started a workflow", t.edition > 0)
+		t.noteLostWork(s, "it abandons "+countedEvents(events, "waiting event")+" that would have started a workflow")
 	default:
-		t.requireConsent(s, abandonedText(events), t.edition > 0)
+		t.noteLostWork(s, abandonedText(events))
 	}
 }
 
