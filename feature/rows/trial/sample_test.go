@@ -37,7 +37,7 @@ func TestDefinition_SamplesByCount(t *testing.T) {
 
 // An index is correct if the rows of either sample have its field.
 func TestDefinition_IndexWarningsCoverBothSamples(t *testing.T) {
-	const definition = `{"name":"p","init":{},"when":{"Old":"state.with({'old': 1})","New":"state.with({'new': 1})"},"indexes":{"i":[%q]}}`
+	const definition = `{"name":"p","init":{},"when":{"Old":"{'old': 1}","New":"{'new': 1}"},"indexes":{"i":[%q]}}`
 	synctest.Test(t, func(t *testing.T) {
 		m := newNode(t)
 		for i := range (trialOldest + trialNewest) / 100 {
