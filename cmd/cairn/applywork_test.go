@@ -58,8 +58,7 @@ func TestApplyWork_RenamedGroup(t *testing.T) {
 	if err := os.Remove(filepath.Join(dir, "groups/old.yaml")); err != nil {
 		t.Fatal(err)
 	}
-	n.apply(t, dir, "--yes", 1, "does not take over 2 waiting events of old", "--accept new")
-	n.apply(t, dir, "--dry-run --accept new", 0)
+	n.apply(t, dir, "--dry-run", 0, "warning: it does not take over 2 waiting events of old") // it may be another application's
 	putFiles(t, dir, "groups/new.yaml", "name: new\nmatch: {types: [Voided]}")
 	n.apply(t, dir, "--dry-run", 0, "it keeps 2 waiting events")
 	putFiles(t, dir, "groups/new.yaml", "name: new\nstart: beginning"+match)
@@ -73,7 +72,7 @@ func TestApplyWork_Workflow(t *testing.T) {
 	n.apply(t, dir, "--yes", 0)
 	n.appendOrders(t, "Placed", "Paid", "Paid")
 	putFiles(t, dir, "processes/fulfil.yaml", "name: ship\nkey: order\nbegins: Placed\nhears: [Paid]")
-	n.apply(t, dir, "--yes", 1, "does not take over 3 waiting events of fulfil")
+	n.apply(t, dir, "--dry-run", 0, "warning: it does not take over 3 waiting events of fulfil")
 	putFiles(t, dir, "processes/fulfil.yaml", "name: fulfil\nkey: order\nbegins: Paid\nhears: [Placed]")
 	n.apply(t, dir, "--yes", 1, "newly act on 2 existing events", "abandons 1 waiting event that would have started", "--accept fulfil")
 	n.apply(t, dir, "--yes --accept fulfil", 0)

@@ -137,7 +137,7 @@ func (e *effects) releaseWork(ctx context.Context, files bank.Files, oldName, na
 	}
 	const counts = "%d added and %d abandoned"
 	e.expect("the events that the plan counts", fmt.Sprintf(counts, planned.Work.Added, planned.Work.Abandoned), fmt.Sprintf(counts, added, abandoned))
-	e.expectConsent("a folder with workers", asked, hasEdition && abandoned > 0)
+	e.expectConsent("a folder with workers", asked, hasEdition && abandoned > 0 && name == oldName) // the old group keeps its events
 }
 
 // countMissing returns the number of positions that others lacks.

@@ -10,7 +10,7 @@ import (
 )
 
 // groupPlan plans a folder under the edition that has only one consumer group.
-func (s shop) groupPlan(name string, accept ...string) *Plan {
+func (s shop) groupPlan(name string) *Plan {
 	dir := s.t.TempDir()
 	s.must(os.Mkdir(filepath.Join(dir, "groups"), 0o700))
 	s.must(os.WriteFile(filepath.Join(dir, "groups", "1.json"), []byte(`{"name":"`+name+`","match":{"category":"order"}}`), 0o600))
@@ -20,25 +20,13 @@ func (s shop) groupPlan(name string, accept ...string) *Plan {
 	}, dir)
 	s.must(err)
 	s.must(set.Adopt(event.Edition2027))
-	plan, err := NewPlan(s.t.Context(), s.client(0), newest, set, Consent{Accept: accept})
+	plan, err := NewPlan(s.t.Context(), s.client(0), newest, set, Consent{})
 	s.must(err)
 	return plan
 }
 
 // An event that arrives while the operator reads the plan waits in the old group, whose workers are about to be replaced.
-func TestRename_EventAfterThePlan(t *testing.T) {
-	withReleasedSums(t, newest, func(t *testing.T, s shop) {
-		s.must(s.groupPlan("old").Apply(t.Context(), quiet))
-		plan := s.groupPlan("new")
-		s.must(plan.Err())
-		s.pay(1, "order-1", "b", 5, "").Check(t, 201)
-		s.wantError(plan.Apply(t.Context(), quiet), "does not take over 1 waiting event of old")
-		s.must(s.groupPlan("new", "new").Apply(t.Context(), quiet))
-	})
-}
-
-// The operator may have accepted the name for another effect, such as the rows of a projection with the same name.
-func TestRename_AcceptedEventsAreShown(t *testing.T) {
+func TestRename_EventAfterThePlanIsShown(t *testing.T) {
 	withReleasedSums(t, newest, func(t *testing.T, s shop) {
 		isShownAgain := func(plan *Plan) (isShown bool) {
 			progress := quiet
@@ -50,12 +38,12 @@ func TestRename_AcceptedEventsAreShown(t *testing.T) {
 			return isShown
 		}
 		s.must(s.groupPlan("first").Apply(t.Context(), quiet))
-		plan := s.groupPlan("second", "second")
+		plan := s.groupPlan("second")
 		s.pay(1, "order-1", "b", 5, "").Check(t, 201)
 		if !isShownAgain(plan) {
 			t.Error("the step abandoned an event silently, want it shown because the plan had no abandoned event")
 		}
-		if isShownAgain(s.groupPlan("third", "third")) {
+		if isShownAgain(s.groupPlan("third")) {
 			t.Error("the step was shown again, want no second confirmation because the plan had the abandoned event")
 		}
 	})

@@ -65,13 +65,15 @@ func (p *Plan) unmanagedWork() (names []string) {
 }
 
 // noteSkipped reports and returns the waiting events that a new group does not take over from the unmanaged ones. A group that
-// stays in the folder keeps its workers, so it loses no events.
+// stays in the folder keeps its workers, so it loses no events. The others only draw a warning: they keep their events too, and may belong
+// to another application.
 func (t *target) noteSkipped(s *Step, all []api.SkippedEvents, unmanaged []string) []api.SkippedEvents {
 	all = slices.DeleteFunc(all, func(skipped api.SkippedEvents) bool { return !slices.Contains(unmanaged, skipped.Group) })
 	for _, skipped := range all {
 		effect := fmt.Sprintf("it does not take over %s of %s, which selects the same events but is not in the folder",
 			countedEvents(skipped.Events, "waiting event"), skipped.Group)
-		t.noteLostWork(s, effect)
+		s.abandons = true
+		t.requireConsent(s, effect, false /* isEnforced */)
 	}
 	return all
 }
