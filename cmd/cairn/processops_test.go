@@ -340,6 +340,7 @@ func TestProcessList_Backlog(t *testing.T) {
 	n.expect(list, "order:8", "waits for Paid")
 	ahead.Add(int64(2 * time.Minute))
 	n.expect(n.says("workflow list"), "fulfil: no worker is running")
+	n.expect(n.says("workflow list fulfil"), "no worker is running")
 	n.expect(n.says("group list"), "fulfil", "without a worker")
 
 	leased, err := n.client.Lease(t.Context(), "fulfil", client.LeaseOptions{Wait: time.Minute})
@@ -356,5 +357,6 @@ func TestProcessList_Backlog(t *testing.T) {
 	n.expectNo(n.says("group list"), "worker")
 	n.says("group pause fulfil")
 	n.expect(n.says("workflow list"), "its group is paused")
+	n.expect(n.says("workflow list fulfil"), "its group is paused")
 	n.expectNo(n.says("workflow list --parked"), "retrying")
 }

@@ -62,8 +62,7 @@ func (p *processes) received(f *processForm, position uint64) string {
 	return ""
 }
 
-// backlog describes what delays the workflows although none is parked, or returns "". Like GET /v1/attention, it relies on the node
-// to decide whether a worker is missing, because the count of waiting events includes those that await a retry.
+// backlog describes what delays the workflows although none is parked, or returns "".
 func (p *processes) backlog() string {
 	var parts []string
 	if len(p.delays) > 0 {
@@ -73,13 +72,23 @@ func (p *processes) backlog() string {
 		parts = append(parts, fmt.Sprintf("retrying %s, next %s (%s)", words.Counted(len(p.delays), "workflow"),
 			words.Printable(cmp.Or(next.Key, next.Stream)), words.OneLine(cmp.Or(next.Reason, "no reason was given"))))
 	}
-	if g := p.group; g.Unattended {
-		parts = append(parts, "no worker is running, and the oldest event is from "+g.Oldest.UTC().Format(time.RFC3339))
-	} else if (g.Paused || g.Held) && g.Waiting > 0 {
-		parts = append(parts, "its group is "+stateOfGroup(g))
+	if reason := p.whyUndelivered(); reason != "" {
+		parts = append(parts, reason)
 	}
 	if len(parts) == 0 {
 		return ""
 	}
 	return fmt.Sprintf("%s: %s; see 'cairn workflow list %[1]s'", words.Printable(p.name), strings.Join(parts, ", and "))
+}
+
+// whyUndelivered returns why waiting events reach no worker, or "". Like GET /v1/attention, it relies on the node to decide whether
+// a worker is missing, because the count of waiting events includes those that await a retry.
+func (p *processes) whyUndelivered() string {
+	switch g := p.group; {
+	case g.Unattended:
+		return "no worker is running, and the oldest event is from " + g.Oldest.UTC().Format(time.RFC3339)
+	case (g.Paused || g.Held) && g.Waiting > 0:
+		return "its group is " + stateOfGroup(g)
+	}
+	return ""
 }

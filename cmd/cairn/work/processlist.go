@@ -69,13 +69,14 @@ name a marker, step, wait or compensation that only the new code has.`,
 			return err
 		}
 		l.onlyStuck = onlyParked || len(args) == 0
-		if len(args) == 0 {
-			t := a.NewTable(namedProcessTitles()...)
-			err := cli.AddAll(t, l.needingPerson(ctx), func(f *processForm) { addNamedProcess(t, f) })
+		defer func() {
 			if a.Text() && !onlyParked {
 				cli.PrintEach(a.Stderr, "delayed, but not parked:", l.backlogs, func(note string) string { return note })
 			}
-			return err
+		}()
+		if len(args) == 0 {
+			t := a.NewTable(namedProcessTitles()...)
+			return cli.AddAll(t, l.needingPerson(ctx), func(f *processForm) { addNamedProcess(t, f) })
 		}
 		all, err := l.named(ctx, args[0])
 		if err != nil {
@@ -94,6 +95,10 @@ name a marker, step, wait or compensation that only the new code has.`,
 func (l *processLister) named(ctx context.Context, name string) (iter.Seq2[*processForm, error], error) {
 	p, err := processesOf(ctx, l.client, name)
 	if err == nil {
+		// A workflow has no row until a worker has begun it, so the list alone can be empty while start events wait.
+		if reason := p.whyUndelivered(); reason != "" {
+			l.backlogs = append(l.backlogs, words.Printable(name)+": "+reason)
+		}
 		if !l.onlyStuck {
 			err = p.readArrivals(ctx)
 		}
@@ -116,7 +121,7 @@ type processLister struct {
 	now       time.Time       // current time on the cluster's clock
 	erasure   time.Time       // time of the latest erasure; zero if there is none or the token cannot read it
 	timers    map[string]bool // pending timers by ID, false if their events were erased; nil until loaded
-	backlogs  []string        // the result of processes.backlog for each definition that everywhere has visited, if it has one
+	backlogs  []string        // notes on what delays the definitions that everywhere or named has visited
 }
 
 func newProcessLister(ctx context.Context, c *client.Client) (*processLister, error) {
