@@ -28,7 +28,14 @@ func TestFirstProgram(t *testing.T) {
 		r.follow("Python")
 		r.checkExcerpts()
 	})
-	t.Run("TypeScript", func(t *testing.T) { newReader(t, string(page), bin).follow("TypeScript") })
+	t.Run("TypeScript", func(t *testing.T) {
+		r := newReader(t, string(page), bin)
+		r.follow("TypeScript")
+		out := r.run(`rm test/bank.test.ts; echo 'export {};' > test/mine.test.ts; npm test`)
+		if strings.Contains(out, "mistakes are not stored") {
+			t.Errorf("npm test printed\n%s\nwant no test from the deleted file", out)
+		}
+	})
 	t.Run("Go", func(t *testing.T) {
 		r := newReader(t, string(page), bin)
 		r.follow("Go")
@@ -160,6 +167,9 @@ func (r *reader) follow(language string) {
 	}
 	call(r.block("Run a workflow", "sh", 0))
 	await(`^(paid 20 from account-ada) `)
+	// The schema accepts these spellings, so the workflow must read them.
+	call(`curl -s -X PUT 127.0.0.1:3000/accounts/ada/payouts/2 -d '{"amount":3.0,"due":"2020-01-01t00:00:00z"}'`)
+	await(`^(paid 3)(?:\.0)? from account-ada `)
 
 	r.run(r.block("Change it", "sh", 0))
 	// The worker must not have changed the workflow's definition, so the folder is still up to date.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 
 	"cairn/client/process"
@@ -20,21 +21,25 @@ func payout(p *process.Process) error {
 		return process.Failure("the request was erased")
 	}
 	var request struct {
-		Amount int64
-		Due    time.Time
+		Amount float64 // the schema also accepts 20.0 as an integer
+		Due    string
 	}
 	if err := json.Unmarshal(p.Begun.Data, &request); err != nil {
 		return process.Failure(err.Error())
 	}
-	account := p.Begun.Stream
+	due, err := time.Parse(time.RFC3339, strings.ToUpper(request.Due)) // the schema also accepts a lower-case T and Z
+	if err != nil {
+		return process.Failure(err.Error())
+	}
+	account, amount := p.Begun.Stream, int64(request.Amount)
 
-	if _, err := process.Do(p, "AmountReserved", book("FundsWithdrawn", account, request.Amount)); err != nil {
+	if _, err := process.Do(p, "AmountReserved", book("FundsWithdrawn", account, amount)); err != nil {
 		return err // the guard has rejected the withdrawal
 	}
-	process.OnFailure(p, "AmountReturned", book("FundsDeposited", account, request.Amount))
-	p.Named("due").SleepUntil(request.Due)
-	_, err := process.Do(p, "PaymentSent", func(_ context.Context, step *process.Step) (any, error) {
-		return nil, sendPayment(account, request.Amount, step.Key)
+	process.OnFailure(p, "AmountReturned", book("FundsDeposited", account, amount))
+	p.Named("due").SleepUntil(due)
+	_, err = process.Do(p, "PaymentSent", func(_ context.Context, step *process.Step) (any, error) {
+		return nil, sendPayment(account, amount, step.Key)
 	})
 	return err
 }
