@@ -58,7 +58,8 @@ export function act(name, act, { sure, effect, about, done } = {}) {
       if (done) report(done);
     } catch (error) {
       const why = complaint(error);
-      if (why) place.append(why);
+      if (why && place.isConnected) place.append(why);
+      else if (why) report(why.textContent ?? ""); // a refresh has replaced the button meanwhile
     }
     button.ariaDisabled = null;
   }

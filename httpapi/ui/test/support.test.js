@@ -176,6 +176,20 @@ test("9: all works with keys, and a screen reader hears where one is", async () 
   await ui.needs(page, 0);
 });
 
+test("an action's error is shown although a refresh has replaced its button", async () => {
+  const page = await ui.open("#/work/fulfil");
+  const confirm = page.getByRole("button", { name: "End the wait now fulfil-1" });
+  await page.getByRole("button", { name: "Wake fulfil-1" }).click();
+  const place = await confirm.locator("..").elementHandle();
+  await page.route("**/v1/processes/fulfil/wake", async (route) => {
+    await place?.evaluate((element) => element.remove());
+    await route.fulfill({ status: 409, contentType: "application/problem+json", json: { detail: "it came too late" } });
+  });
+  await confirm.click();
+  await page.getByText("it came too late").waitFor();
+  await page.close();
+});
+
 test("processes are woken, retried and ended", async () => {
   const page = await ui.open("#/work/fulfil");
   const press = (/** @type {string} */ name) => page.getByRole("button", { name }).click();
