@@ -36,15 +36,14 @@ export function renew(parent, items, key, make) {
       child = made;
     }
     kept.add(child);
-    if (child === next) next = next.nextElementSibling;
+    // Moving the focused child would cancel its confirmation. The children that it skips move behind it in their turn.
+    if (child === next || child.contains(document.activeElement)) next = child.nextElementSibling;
     else parent.insertBefore(child, next);
   }
   for (const child of [...parent.children]) if (!kept.has(child)) child.remove();
   if (focused && !parent.contains(document.activeElement)) {
     const around = parent.closest("section, aside, main");
-    if (focused instanceof HTMLElement && focused.isConnected)
-      focused.focus(); // it was only moved
-    else if (around instanceof HTMLElement) focusable(around).focus({ preventScroll: true });
+    if (around instanceof HTMLElement) focusable(around).focus({ preventScroll: true });
   }
 }
 

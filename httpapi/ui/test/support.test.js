@@ -190,6 +190,26 @@ test("an action's error is shown although a refresh has replaced its button", as
   await page.close();
 });
 
+test("a list that changes its order keeps the focus", async () => {
+  const page = await ui.open("#/work");
+  const source = await readFile(new URL("../page/renew.js", import.meta.url), "utf8"); // the node serves only a bundle
+  await page.evaluate(`globalThis.renew = (() => { ${source.replace("export ", "")}; return renew; })()`);
+  const seen = await page.evaluate(() => {
+    const renew = Reflect.get(globalThis, "renew");
+    const list = document.body.appendChild(document.createElement("div"));
+    const make = (/** @type {string} */ text) => Object.assign(document.createElement("button"), { textContent: text });
+    renew(list, [..."abcde"], String, make);
+    const focused = /** @type {HTMLElement} */ (list.children[3]);
+    let blurs = 0;
+    focused.addEventListener("blur", () => blurs++);
+    focused.focus();
+    renew(list, [..."cdfae"], String, make);
+    return { order: list.textContent, blurs, isFocused: document.activeElement === focused };
+  });
+  assert.deepEqual(seen, { order: "cdfae", blurs: 0, isFocused: true });
+  await page.close();
+});
+
 test("processes are woken, retried and ended", async () => {
   const page = await ui.open("#/work/fulfil");
   const press = (/** @type {string} */ name) => page.getByRole("button", { name }).click();
