@@ -104,3 +104,23 @@ func TestProjectionApply_WarnsOfRemovedGuards(t *testing.T) {
 		}
 	}
 }
+
+// An old instance may start after the release of a rule, but before the first event of its type, so that no row changes yet.
+func TestProjectionApply_WarnsOfRemovedRules(t *testing.T) {
+	t.Parallel()
+	const warning = "removes the rules for Refunded"
+	earlier := guardedSum("1")
+	released := strings.Replace(earlier, `"when":{`, `"when":{"Refunded":"{'sum': state.sum - 1}",`, 1)
+	n, dir := newTestNode(t), t.TempDir()
+	putFiles(t, dir, "cairn.yaml", editionLine, "projections/sums.json", released)
+	n.apply(t, dir, "--yes", 0)
+
+	if code, _, errs := n.run(t, released, "projection", "apply", "-f", "-"); code != 0 || strings.Contains(errs, "removes the rules") {
+		t.Errorf("a definition that keeps the rules: got exit code %d and %q, want 0 and no warning about them", code, errs)
+	}
+	for _, command := range []string{"try", "apply"} {
+		if code, _, errs := n.run(t, earlier, "projection", command, "-f", "-", "-o", "text"); code != 0 || !strings.Contains(errs, warning) {
+			t.Errorf("projection %s: got exit code %d and %q, want 0 and the warning %q", command, code, errs, warning)
+		}
+	}
+}

@@ -17,11 +17,11 @@ func isCompared(c *projection.Catalog, d *projection.Definition) bool {
 	return d.Edition > 0 && c.Staged() != nil && c.Staged().Release.Edition > 0
 }
 
-// removedGuardWarnings describes the types that lose all of their guards if g, which has no edition, replaces a projection that was
-// released under one. That changes no row and needs no consent, but it may be an old instance that undoes a release.
-func removedGuardWarnings(c *projection.Catalog, g *projection.Generation) []string {
+// removalWarnings describes the types that lose all of their guards, or their effect on guarded rows, if g, which has no edition, replaces
+// a projection that was released under one. That needs no consent unless a row changes, but it may be an old instance that undoes a release.
+func removalWarnings(c *projection.Catalog, g *projection.Generation) (warnings []string) {
 	live, _ := c.Find(g.Name)
-	if live == nil || g.Definition().Edition > 0 || !c.UnderEdition(g.Name) {
+	if live == nil || !live.Guarding() || g.Definition().Edition > 0 || !c.UnderEdition(g.Name) {
 		return nil
 	}
 	guards := live.Definition().Guards
@@ -29,11 +29,20 @@ func removedGuardWarnings(c *projection.Catalog, g *projection.Generation) []str
 		_, isGuarded := g.Concerns(typ)
 		return isGuarded || len(guards[typ]) == 0
 	})
-	if len(unguarded) == 0 {
-		return nil
+	if len(unguarded) > 0 {
+		warnings = append(warnings, fmt.Sprintf("guards: this definition removes the guards for %s from a projection that was released under an edition. "+
+			"If it is outdated, restore them with 'cairn apply'.", strings.Join(unguarded, ", ")))
 	}
-	return []string{fmt.Sprintf("guards: this definition removes the guards for %s from a projection that was released under an edition. "+
-		"If it is outdated, restore them with 'cairn apply'.", strings.Join(unguarded, ", "))}
+	ignored := slices.DeleteFunc(live.RuleTypes(), func(typ string) bool {
+		folded, _ := live.Concerns(typ)
+		folds, _ := g.Concerns(typ)
+		return folds || !folded
+	})
+	if len(ignored) > 0 {
+		warnings = append(warnings, fmt.Sprintf("when: this definition removes the rules for %s from a projection that was released under an edition, "+
+			"so guards would not see the effect of such events. If it is outdated, restore them with 'cairn apply'.", strings.Join(ignored, ", ")))
+	}
+	return warnings
 }
 
 // statesConverted reports whether g states its version of each type that the pending schemas convert. Otherwise another folder has

@@ -44,7 +44,7 @@ type Result struct {
 	Failed           int             // number of tested events on which a rule or guard failed
 	MissingDowncast  string          // see projection.Projection.MissingDowncast
 	RollbackFault    string          // see rows.RollbackFault
-	RollbackWarnings []string        // likewise, and see removedGuardWarnings; Warnings includes them
+	RollbackWarnings []string        // likewise, and see removalWarnings; Warnings includes them
 	Unseen           uint64          // matching events that are skipped because they were deleted; see fsm.View.CountUnseen
 	Drops            bool            // the live rows include deleted events that the new ones would skip
 	Stops            []api.FailedRow // the first failed event of each row; Key is "" if the event has no row
@@ -458,7 +458,7 @@ func tryDefinition(ctx context.Context, m fsm.Reader, name string, body []byte, 
 	if result.RollbackFault, result.RollbackWarnings, err = rows.RollbackFault(ctx, v, catalog, g); err != nil {
 		return result, err
 	}
-	result.RollbackWarnings = append(result.RollbackWarnings, removedGuardWarnings(catalog, g)...)
+	result.RollbackWarnings = append(result.RollbackWarnings, removalWarnings(catalog, g)...)
 	result.Warnings = append(result.Warnings, result.RollbackWarnings...)
 	return result, nil
 }
