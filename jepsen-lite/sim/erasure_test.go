@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"cairn/client"
+	"cairn/feature/offline"
 	"cairn/internal/testutil/crashfs"
 	"cairn/internal/testutil/sample"
 	"cairn/jepsen-lite/history"
@@ -51,7 +52,7 @@ type erasureRun struct {
 }
 
 // TestErasure checks that no file has a payload once its erasure is reported complete, and that erasures complete
-// within erasureBound while the load continues.
+// within erasureBound while the load continues. It ends with the checks of `cairn check` on every node.
 func TestErasure(t *testing.T) {
 	sample.Long(t)
 	var mu sync.Mutex
@@ -66,6 +67,7 @@ func TestErasure(t *testing.T) {
 				e = newErasureRun(seed, place)
 				e.run()
 				e.stopAll(&history.History{})
+				e.checkFiles(context.Background())
 			})
 			mu.Lock()
 			defer mu.Unlock()
@@ -155,6 +157,17 @@ func (e *erasureRun) check() {
 		if e.scanner.kinds[kind] == 0 {
 			e.fail("the scanner has never found a marker in a file of the kind %q", kind)
 		}
+	}
+}
+
+// checkFiles compares the state and the rows of each stopped node with a fold of its log.
+func (e *erasureRun) checkFiles(ctx context.Context) {
+	for _, h := range e.hosts {
+		checked, err := offline.Check(ctx, offline.CheckOptions{FS: h.disk(), Dir: dataDir})
+		if err != nil || len(checked.Findings) > 0 || checked.Position == 0 {
+			e.fail("the check of %s has found %+v up to position %d (%v), want events and no findings", h.name, checked.Findings, checked.Position, err)
+		}
+		e.tally("checked nodes", 1)
 	}
 }
 
