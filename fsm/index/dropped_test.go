@@ -11,7 +11,7 @@ import (
 )
 
 // Without space for a compaction, the tables of a dropped owner are removed whole. The rows of all others stay, and the next purge
-// rewrites the table that they shared with it, also after a restart.
+// rewrites the table that they shared with it, also after a restart, and in a checkpoint as another node would install it.
 func TestExciseDropped(t *testing.T) {
 	const before, dropped, pinned, after = 1, 2, 3, 4
 	prefix := func(id uint64) []byte { return binary.BigEndian.AppendUint64(nil, id) }
@@ -67,21 +67,24 @@ func TestExciseDropped(t *testing.T) {
 		if got := excise(); got != 0 {
 			t.Fatalf("%d tables overlap the dropped rows, want none", got)
 		}
-		check(x.Close())
+		check(errors.Join(x.Checkpoint("checkpoint"), x.Close()))
 
-		x, _, err = Open(options)
-		check(err)
-		if len(filesWith(t, options.FS, "state", "Shared secret")) == 0 {
-			t.Fatal("the test has left no shared table")
+		for _, dir := range []string{"state", "checkpoint"} {
+			options.Dir = dir
+			x, _, err = Open(options)
+			check(err)
+			if len(filesWith(t, options.FS, dir, "Shared secret")) == 0 {
+				t.Fatal("the test has left no shared table")
+			}
+			commit(2)
+			check(errors.Join(x.VerifyTables(t.Context()), x.Purge(t.Context(), nil)))
+			if found := filesWith(t, options.FS, dir, "secret"); len(found) > 0 {
+				t.Errorf("after a purge, the dropped rows are still in %v", found)
+			}
+			if rows, _, _, err := x.Rows(nil, nil, 10, nil); len(rows) != 4 || err != nil {
+				t.Errorf("the remaining rows are %q (%v), want the 4 of the other owners", rows, err)
+			}
+			check(x.Close())
 		}
-		commit(2)
-		check(errors.Join(x.VerifyTables(t.Context()), x.Purge(t.Context(), nil)))
-		if found := filesWith(t, options.FS, "state", "secret"); len(found) > 0 {
-			t.Errorf("after a purge, the dropped rows are still in %v", found)
-		}
-		if rows, _, _, err := x.Rows(nil, nil, 10, nil); len(rows) != 4 || err != nil {
-			t.Errorf("the remaining rows are %q (%v), want the 4 of the other owners", rows, err)
-		}
-		check(x.Close())
 	}
 }
