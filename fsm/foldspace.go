@@ -134,6 +134,21 @@ func (f *Folds) IsPaused(g *projection.Generation) bool {
 	return f.lacksSpaceLocked(g, f.core.opts.Room)
 }
 
+// PausedBeforeErasure returns a generation that waits for disk space on this node while an erasure waits for it, or nil.
+func (f *Folds) PausedBeforeErasure() *projection.Generation {
+	c := f.core.Catalog()
+	awaitsRecomputation := func(g *projection.Generation) bool {
+		live, _ := c.Find(g.Name)
+		return c.HasErased(g) || live != nil && c.HasErased(live)
+	}
+	for _, g := range c.Generations() {
+		if f.IsPaused(g) && slices.ContainsFunc(activatedWith(c, g), awaitsRecomputation) {
+			return g
+		}
+	}
+	return nil
+}
+
 // lacksSpaceLocked implements IsPaused, and ends the pause if the refused batch now fits. It calls room only if necessary, because that
 // may be a system call.
 func (f *Folds) lacksSpaceLocked(g *projection.Generation, room func() space.Room) bool {

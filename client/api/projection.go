@@ -92,7 +92,7 @@ type Projection struct {
 	Rate uint64 `json:"rate,omitzero"`
 	// Estimated time until this node finishes the build. Omitted like `rate`, and if the log grows faster than the build advances.
 	SecondsLeft  uint64         `json:"seconds_left,omitzero"`
-	Paused       bool           `json:"paused,omitzero"` // This node has paused the build, because its disk is nearly full.
+	Paused       bool           `json:"paused,omitzero"` // This node has paused the build or the updates, because its disk is nearly full.
 	SlowestVoter *BuildProgress `json:"slowest_voter,omitzero"`
 	// The voters that `slowest_voter` does not consider, because they are down or did not respond.
 	UnreachableVoters []string `json:"unreachable_voters,omitempty"`

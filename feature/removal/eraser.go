@@ -248,7 +248,10 @@ func (eraser *Eraser) LocalProgress(erasurePosition uint64) api.ErasureNode {
 
 	// Report the most specific reason why the phase has not ended.
 	permitErr := *eraser.permitErr.Load()
+	paused := eraser.machine.Folds().PausedBeforeErasure()
 	switch {
+	case currentPhase == phaseProjections && paused != nil:
+		node.Waiting = fmt.Sprintf("projection %s is paused until the node has more free disk space", paused.Name)
 	case currentPhase >= phaseArchive && movedAsideErr != nil:
 		node.Waiting = movedAsideErr.Error()
 	case currentPhase == currentSweep.phase && currentSweep.waitReason != nil:

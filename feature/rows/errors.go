@@ -21,6 +21,8 @@ var (
 	// projection was rebuilt. The next read resumes the computation.
 	ErrErasedRow = errors.New(
 		"events of a row were erased, and it is being computed again without them, which takes time: try again")
+	// ErrPaused indicates that a read timed out while this node lacked the disk space to update the projection.
+	ErrPaused = errors.New("the projection is paused until this node has more free disk space: free some, or use another node")
 	// ErrTooManyEvents indicates that a stream has too many events to merge on demand.
 	ErrTooManyEvents = fmt.Errorf(
 		"the stream has more than %d events up to then: define a projection, which stores the state", maxReplay)

@@ -86,6 +86,9 @@ func (rd *Reader) tryOpen(ctx context.Context, name string, scope rowScope, at M
 	rd.m.Folds().Pin(g)
 	if err := rd.m.Folds().WaitFolded(ctx, g, least); err != nil {
 		rd.m.Folds().Unpin(g)
+		if errors.Is(err, context.DeadlineExceeded) && rd.m.Folds().IsPaused(g) {
+			err = fmt.Errorf("%w (%w)", ErrPaused, err)
+		}
 		return nil, err
 	}
 	// Check again after opening the view, because another build of the projection may have been activated meanwhile. A newly installed

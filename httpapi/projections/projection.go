@@ -341,7 +341,7 @@ func (s *Service) generationStatus(g *projection.Generation, failures int) (Proj
 	rules.Edition = 0   // likewise for 0.9
 	status := ProjectionStatus{
 		Name: g.Name, Generation: g.ID, State: api.StateBuilding, Guarding: g.Guarding(), Since: g.Live,
-		Position: folded.Position, Head: folded.Head, Progress: estimate.Progress,
+		Position: folded.Position, Head: folded.Head, Progress: estimate.Progress, Paused: estimate.Paused,
 		Edition: g.Definition().Edition,
 		Engine:  g.Engine, Definition: jsontext.Value(rules.Canonical()), Schemas: g.Definition().Schemas, Warnings: s.Reads.Catalog().Warnings(g),
 	}
@@ -367,7 +367,6 @@ func (s *Service) generationStatus(g *projection.Generation, failures int) (Proj
 	} else {
 		status.Rate = estimate.Rate
 		status.SecondsLeft = estimate.SecondsLeft
-		status.Paused = estimate.Paused
 	}
 	if g.Live > 0 && g.Guarding() { // a live projection with guards is updated synchronously in Apply, so it never lags
 		status.Position = status.Head

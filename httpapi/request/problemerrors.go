@@ -103,6 +103,8 @@ func NodeProblem(err error) *Problem {
 		return withCode(api.CodeOverloaded)
 	case errors.Is(err, rows.ErrErasedRow):
 		return Problemf(api.CodeTimeout, "%v", rows.ErrErasedRow)
+	case errors.Is(err, rows.ErrPaused):
+		return Problemf(api.CodeTimeout, "%v", rows.ErrPaused)
 	case errors.Is(err, cluster.ErrTimeout):
 		return withCode(api.CodeTimeout)
 	case isAny(err, cluster.ErrClosed, fsm.ErrClosed):

@@ -74,3 +74,11 @@ func TestSlowestBuild(t *testing.T) {
 		}
 	}
 }
+
+func TestGenerationText_PausedLiveProjection(t *testing.T) {
+	got := generationText(&client.Projection{Generation: 4, State: client.StateLive, Since: 5, Position: 8, Head: 20, Paused: true})
+	want := "generation 4: live since position 5; applied up to 8 of 20, paused until the node has more free disk space"
+	if got != want {
+		t.Errorf("the status of a paused projection is %q, want %q", got, want)
+	}
+}

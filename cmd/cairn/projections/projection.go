@@ -76,7 +76,7 @@ func projectionList(ctx context.Context, a *cli.App, c *client.Client, _ []strin
 		} else if p.Withdrawn != nil {
 			next = fmt.Sprintf("withdrawn, blocked by the event at position %d", p.Withdrawn.BlockedBy)
 		}
-		t.Add(p, cli.Styled(p.Name, cli.Cyan), cli.Styled(stateText(p), stateStyle(p)), words.YesNo(p.Guarding), cli.OrDash(p.Since), p.Position, cli.Styled(p.Head, cli.Dim),
+		t.Add(p, cli.Styled(p.Name, cli.Cyan), cli.Styled(stateText(p)+livePauseText(p), stateStyle(p)), words.YesNo(p.Guarding), cli.OrDash(p.Since), p.Position, cli.Styled(p.Head, cli.Dim),
 			failedCell(p.Rows.Failed), cli.Styled(p.Generation, cli.Dim), cli.Styled(next, cli.Yellow))
 	}
 	err = t.End()
@@ -105,6 +105,14 @@ func stateText(p *client.Projection) string {
 		return fmt.Sprintf("%s %d %%, %s", p.State, percent(slowestNode(p).Progress), pausedText(slowestNode(p).Node))
 	}
 	return fmt.Sprintf("%s %d %%", p.State, percent(p.Progress))
+}
+
+// livePauseText returns the suffix for a live generation that the responding node has paused, or "".
+func livePauseText(p *client.Projection) string {
+	if p.State != client.StateLive || !p.Paused {
+		return ""
+	}
+	return ", " + pausedText("")
 }
 
 func stateStyle(p *client.Projection) string {
@@ -228,7 +236,7 @@ func generationText(p *client.Projection) string {
 	if p.State != client.StateLive && p.Blocked == nil {
 		return s // during a build, the position trails the share done
 	}
-	return s + fmt.Sprintf("; applied up to %d of %d", p.Position, p.Head)
+	return s + fmt.Sprintf("; applied up to %d of %d", p.Position, p.Head) + livePauseText(p)
 }
 
 func newProjectionDelete(a *cli.App) *cobra.Command {
