@@ -32,6 +32,7 @@ func (c *Client) ApplyProjection(ctx context.Context, name string, definition []
 // DefineOptions lists the risks that [Client.DefineProjectionWith] accepts.
 type DefineOptions struct {
 	// Force accepts a definition that fails for all existing events, or that has guards and stops rows.
+	// For a projection that was released under an edition, it also accepts stopped rows and changes to guarded or awaited values.
 	Force bool
 	// DropDeleted accepts that the rows permanently lose the effects of deleted events. From cluster version 10 on, such
 	// a change otherwise fails with [CodeDropsDeleted].

@@ -1454,7 +1454,7 @@ class Projection(_Projection, total=False):
     """Estimated time until this node finishes the build. Omitted like `rate`, and if the log grows faster
     than the build advances."""
     paused: bool
-    """This node has paused the build, because its disk is nearly full."""
+    """This node has paused the build or the updates, because its disk is nearly full."""
     slowest_voter: BuildProgress
     unreachable_voters: list[str]
     """The voters that `slowest_voter` does not consider, because they are down or did not respond."""

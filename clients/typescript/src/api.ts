@@ -1604,7 +1604,7 @@ export type Projection = {
    * the build advances.
    */
   seconds_left?: number;
-  /** This node has paused the build, because its disk is nearly full. */
+  /** This node has paused the build or the updates, because its disk is nearly full. */
   paused?: boolean;
   slowest_voter?: BuildProgress;
   /** The voters that `slowest_voter` does not consider, because they are down or did not respond. */
