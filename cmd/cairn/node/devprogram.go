@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"cairn/cmd/cairn/cli"
+	"cairn/snapshot"
 )
 
 // serveFunc runs a node until ctx is done. When the node is ready, it calls up with the environment variables that select it.
@@ -40,7 +41,8 @@ func devProgram(ctx context.Context, a *cli.App, args []string, serve serveFunc)
 
 // runSignalled runs a program and passes signals on to it.
 func runSignalled(cmd *exec.Cmd, signals <-chan os.Signal) error {
-	if err := cmd.Start(); err != nil {
+	// The node's files stay inaccessible while the umask is changed, because its data directory is private.
+	if err := snapshot.WithUserUmask(cmd.Start); err != nil {
 		return err
 	}
 	done := make(chan error, 1)

@@ -11,6 +11,7 @@ import (
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/starter"
 	"cairn/cmd/cairn/words"
+	"cairn/snapshot"
 )
 
 // NewInit returns the command that writes a new application.
@@ -59,7 +60,7 @@ func writeStarter(a *cli.App, dir, language string) error {
 	}
 	result.Kept = files.KeepExisting(dir)
 	result.Files = files.Paths()
-	if err := files.Write(dir); err != nil {
+	if err := snapshot.WithUserUmask(func() error { return files.Write(dir) }); err != nil {
 		return err
 	}
 	return a.PrintDone(result, "%s", result.text())

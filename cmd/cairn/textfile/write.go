@@ -18,17 +18,18 @@ func WritePublic(file string, content []byte) error {
 	return os.Chmod(file, 0o644)
 }
 
-// CreatePublic is like [WritePublic], but fails if the file exists. It leaves no partial file behind.
+// CreatePublic creates a file and its missing directories with all the permissions that the umask allows. It fails if the
+// file exists, and leaves no partial file behind.
 func CreatePublic(file string, content []byte) error {
-	if err := makePublicDir(filepath.Dir(file)); err != nil {
+	if err := os.MkdirAll(filepath.Dir(file), 0o777); err != nil {
 		return err
 	}
-	created, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	created, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
 	if err != nil {
 		return err
 	}
 	_, err = created.Write(content)
-	if err = errors.Join(err, created.Chmod(0o644), created.Close()); err != nil {
+	if err = errors.Join(err, created.Close()); err != nil {
 		return errors.Join(err, os.Remove(file))
 	}
 	return nil
