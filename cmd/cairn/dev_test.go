@@ -37,6 +37,15 @@ func TestDev_Program(t *testing.T) {
 	}
 }
 
+// The user's shell cannot report a signal that killed the program, because it sees only cairn.
+func TestDev_ProgramKilled(t *testing.T) {
+	var errs bytes.Buffer
+	err := run(t.Context(), []string{"dev", "--single", "--", "sh", "-c", "kill -KILL $$"}, nil, io.Discard, &errs)
+	if code := cli.Report(err, &errs); code != 1 || !strings.Contains(errs.String(), "signal: killed") {
+		t.Errorf("got exit code %d and the message %q, want 1 and the name of the signal", code, &errs)
+	}
+}
+
 // If the working directory was reached through a symbolic link, all commands resolve ".." as the operating system does.
 func TestDev_DataBehindSymlink(t *testing.T) {
 	root := t.TempDir()

@@ -3,9 +3,11 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"os/signal"
+	"slices"
 	"syscall"
 
 	"cairn/cmd/cairn/cli"
@@ -34,9 +36,19 @@ func devProgram(ctx context.Context, a *cli.App, args []string, serve serveFunc)
 		ended = runSignalled(cmd, signals)
 	})
 	if exit, ok := errors.AsType[*exec.ExitError](ended); ok {
+		if hasCrashed(exit) {
+			fmt.Fprintf(a.Stderr, "cairn: %s has ended with %v\n", args[0], exit)
+		}
 		ended = &cli.ReportedError{Err: cli.ExitCodeError(max(1, exit.ExitCode()))} // ExitCode is -1 if a signal killed the program
 	}
 	return errors.Join(ended, err)
+}
+
+// hasCrashed reports whether a program was killed by a signal other than an ordinary request to stop.
+func hasCrashed(exit *exec.ExitError) bool {
+	status, ok := exit.Sys().(syscall.WaitStatus)
+	requests := []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE}
+	return ok && status.Signaled() && !slices.Contains(requests, status.Signal())
 }
 
 // runSignalled runs a program and passes signals on to it.
