@@ -51,7 +51,9 @@ func hasCrashed(exit *exec.ExitError) bool {
 	return ok && status.Signaled() && !slices.Contains(requests, status.Signal())
 }
 
-// runSignalled runs a program and passes signals on to it.
+// runSignalled runs a program and passes signals on to it. If the program then exits, its remaining descendants receive the
+// signal too, because a shell, such as that of 'npm start', does not forward it. The program has no process group of its own,
+// because that would cut it off from the terminal's input and Ctrl-C.
 func runSignalled(cmd *exec.Cmd, signals <-chan os.Signal) error {
 	// The node's files stay inaccessible while the umask is changed, because its data directory is private.
 	if err := snapshot.WithUserUmask(cmd.Start); err != nil {
@@ -59,11 +61,19 @@ func runSignalled(cmd *exec.Cmd, signals <-chan os.Signal) error {
 	}
 	done := make(chan error, 1)
 	go func() { done <- cmd.Wait() }()
+	var last os.Signal
+	var descendants []*os.Process
 	for {
 		select {
 		case err := <-done:
+			for _, p := range descendants {
+				_ = p.Signal(last) // an error means that the program has stopped it
+			}
 			return err
 		case s := <-signals:
+			last = s
+			// Orphans get another parent, so they cannot be found later.
+			descendants = append(descendants, descendantsOf(cmd.Process.Pid)...)
 			_ = cmd.Process.Signal(s) // an error means that the program has already exited
 		}
 	}
