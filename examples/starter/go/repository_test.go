@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"cairn/internal/testutil/testbin"
@@ -16,6 +17,18 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
+}
+
+// A workflow cannot wait for these times, so the schema must reject them before any money is reserved.
+func TestUnusableDueDatesAreNotStored(t *testing.T) {
+	b := startBank(t)
+	for _, due := range []string{"9999-01-01T00:00:00Z", "2016-12-31T23:59:60Z", "2030-01-01T+1:00:00Z"} {
+		err := b.requestPayout(t.Context(), "ada", due[:4], fmt.Appendf(nil, `{"amount":20,"due":%q}`, due))
+		if err == nil || !strings.Contains(err.Error(), "schema-violation") {
+			t.Errorf("a payout due at %s returned %v, want a schema violation", due, err)
+		}
+	}
+	must(t, b.requestPayout(t.Context(), "ada", "1", []byte(`{"amount":20,"due":"2099-12-31t23:59:59.5-08:00"}`)))
 }
 
 func runInRepository(m *testing.M) error {
