@@ -76,7 +76,8 @@ export async function countProcesses(group, signal) {
   const all = delayed + parked > 0 ? (await processesOf(group, signal)).running : page.rows;
   const retrying = all.filter((one) => "again" in one && one.again).length;
   const waiting = all.filter((one) => one.state?.waiting && !("again" in one && one.again)).length;
-  if (all.length === 0) return "None unfinished";
+  // A process whose start event is still in the backlog or in flight has no row yet.
+  if (all.length === 0) return group.waiting + group.under_way > 0 ? "Events await processing" : "None unfinished";
   return `${all.length} unfinished: ${waiting} waiting${retrying > 0 ? `, ${retrying} retrying` : ""}`;
 }
 

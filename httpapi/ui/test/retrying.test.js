@@ -69,6 +69,18 @@ test("timers do not crowd the page", async () => {
   await timers.nth(7).waitFor();
 });
 
+test("a workflow that no worker has started is not reported as finished", async () => {
+  await ui.ask("/v1/processes/remind", { key: "loan", begins: "ReminderDue" }, "PUT");
+  await ui.append("loan-9", "ReminderDue", {}, { tags: ["loan:9"] });
+  const page = await ui.open("#/work");
+  const note = await page
+    .getByRole("row", { name: /^remind workflows/ })
+    .locator(".note")
+    .innerText();
+  await ui.ask("/v1/groups/remind", undefined, "DELETE");
+  assert.equal(note, "Events await processing", "the note beside a workflow with a waiting start event");
+});
+
 test("after a minute of failures, it needs attention, apart from the group that lacks a worker", async () => {
   while (Date.now() < failingSince + 60_000) await fail({ in: "5s" });
   await fail({ in: "1h" });
