@@ -46,6 +46,7 @@ type replayCairn struct {
 	hasReadPast  bool     // the node may have cached past rows of those projections
 	hasSchemas   bool
 	hasExpired   bool
+	turn         int // part of each initial state, so that the node cannot reuse what it has computed for an earlier turn
 }
 
 func startReplayCairn(ctx context.Context, s *settings, c *agedCluster, stderr io.Writer) (_ *replayCairn, err error) {
@@ -113,7 +114,7 @@ func (r *replayCairn) writeProjections(j *replayJob) error {
 		definition := map[string]any{
 			"name":    m.name,
 			"match":   map[string][]string{"types": {cartType}},
-			"init":    map[string]int{"items": 0, "total": 0},
+			"init":    map[string]int{"items": 0, "total": 0, "turn": r.turn},
 			"when":    map[string]string{cartType: "{'region': event.data.region, 'items': state.items + 1, 'total': " + total + ", 'updated': event.time}"},
 			"indexes": map[string][]string{"by_region": {"region", "time(updated)"}},
 		}
@@ -190,6 +191,9 @@ func (r *replayCairn) prepare(ctx context.Context, j *replayJob) error {
 	}
 	r.built = nil
 	r.hasReadPast = false
+	if j.kind != releaseBuild { // its turns begin with a copy of the same data, and only the schema may change their rows
+		r.turn++
+	}
 	if err := r.writeProjections(j); err != nil {
 		return err
 	}

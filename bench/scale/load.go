@@ -25,9 +25,14 @@ func (b *bench) measureAppends(ctx context.Context) ([]line, error) {
 		return nil, err
 	}
 	begun := time.Now()
+	used := b.cpuTime()
 	took, err := b.extend(ctx, b.loaded()+events)
 	rate := float64(events) / time.Since(begun).Seconds()
-	return []line{{"appends, 8 clients × 100 events", fmt.Sprintf("%s events/s; %s", measure.Count(rate), took)}}, err
+	perEvent := (b.cpuTime() - used).Seconds() / float64(events)
+	return []line{
+		{"appends, 8 clients × 100 events", fmt.Sprintf("%s events/s; %s", measure.Count(rate), took)},
+		{"the leader's CPU time per such event", fmt.Sprintf("%.1f µs", perEvent*1e6)},
+	}, err
 }
 
 // load appends until the log has the given number of events, and returns the latencies.
