@@ -193,10 +193,11 @@ type Client struct {
 	pinned    pinnedTypes
 	plain     http.RoundTripper
 	streaming http.RoundTripper
-	http1Only sync.Map      // addresses of nodes that don't support HTTP/2
-	silence   time.Duration // idle timeout of subscriptions: streamSilence, or shorter in tests
-	fastPage  time.Duration // fastPage, except in tests
-	delay     time.Duration // probeDelay, or longer in tests
+	http1     http.RoundTripper // for the shared connection of reads; nil if the caller has configured a transport
+	http1Only sync.Map          // addresses of nodes that don't support HTTP/2
+	silence   time.Duration     // idle timeout of subscriptions: streamSilence, or shorter in tests
+	fastPage  time.Duration     // fastPage, except in tests
+	delay     time.Duration     // probeDelay, or longer in tests
 	nodes     nodes
 	history   history
 	unplaced  unplacedWrites
@@ -256,6 +257,9 @@ func New(cfg Config) (*Client, error) {
 			return nil, errors.New("client: ca: has no certificate; it must be text with -----BEGIN CERTIFICATE----- in it")
 		}
 	}
+	if c.plain == nil && c.streaming == nil {
+		c.http1 = newHTTP1Transport(roots)
+	}
 	if c.plain == nil {
 		c.plain = newTransport(false, roots)
 	}
@@ -287,7 +291,7 @@ func (c *Client) abandon(node string) {
 }
 
 func (c *Client) dropIdle() {
-	for _, t := range []http.RoundTripper{c.plain, c.streaming} {
+	for _, t := range []http.RoundTripper{c.plain, c.streaming, c.http1} {
 		if idle, ok := t.(interface{ CloseIdleConnections() }); ok {
 			idle.CloseIdleConnections()
 		}

@@ -8,7 +8,6 @@ import (
 	"io"
 	"math"
 	"net/http"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -116,7 +115,9 @@ func (s *sharedConn) run() {
 	if err != nil {
 		retryAfter := s.c.cfg.MaxBackoff
 		if errors.Is(err, errUnsupported) {
-			retryAfter = sharedAgain
+			if !http1 { // otherwise HTTP/2 is still untried
+				retryAfter = sharedAgain
+			}
 			if s.sharing.forReads {
 				s.c.reading.http2.Store(http1)
 			}
@@ -139,10 +140,9 @@ func (s *sharedConn) run() {
 }
 
 // prefersHTTP1 reports whether to use full-duplex HTTP/1.1, which passes each read through fewer goroutines than HTTP/2.
-// TLS connections keep HTTP/2, because they often end at a proxy, and few proxies stream HTTP/1.1 in both directions.
+// Few proxies stream it in both directions, so the client alternates between the two until one works.
 func (s *sharedConn) prefersHTTP1() bool {
-	ownTransports := s.c.cfg.Transport == nil && s.c.cfg.Streaming == nil
-	return s.sharing.forReads && ownTransports && !s.c.reading.http2.Load() && !strings.HasPrefix(s.node, "https:")
+	return s.sharing.forReads && s.c.http1 != nil && !s.c.reading.http2.Load()
 }
 
 // errUnsupported reports that a node, or a proxy in front of it, does not support shared connections.
@@ -192,7 +192,7 @@ func (s *sharedConn) connect(http1 bool) (io.ReadCloser, error) {
 
 	transport := s.c.streaming
 	if http1 {
-		transport = s.c.plain
+		transport = s.c.http1
 	}
 	resp, err := s.send(transport, req)
 	if err != nil {

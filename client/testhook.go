@@ -46,7 +46,7 @@ func (c *Client) hooks() testhook.Client {
 }
 
 func (c *Client) setDialer(dial func() (net.Conn, error)) {
-	for _, t := range []http.RoundTripper{c.plain, c.streaming} {
+	for _, t := range []http.RoundTripper{c.plain, c.streaming, c.http1} {
 		t.(*http.Transport).DialContext = func(context.Context, string, string) (net.Conn, error) {
 			conn, err := dial()
 			if err != nil {

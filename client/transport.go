@@ -52,6 +52,13 @@ func newTransport(streaming bool, roots *x509.CertPool) *http.Transport {
 	return t
 }
 
+// newHTTP1Transport returns a transport that uses HTTP/1.1 even with TLS.
+func newHTTP1Transport(roots *x509.CertPool) *http.Transport {
+	t := newTransport(false /* streaming */, roots)
+	t.Protocols.SetHTTP2(false)
+	return t
+}
+
 // proxyOf returns the proxy that the environment configures for r, or nil. Unix sockets are never proxied.
 func proxyOf(r *http.Request) (*url.URL, error) {
 	if socketOf(r.URL.Host) != "" {
