@@ -194,6 +194,9 @@ func (o *RowsOptions) encode(v url.Values) error {
 		}
 	}
 	for name, value := range map[string]any{"match": o.Match, "range": o.Range, "params": o.Params} {
+		if value == nil {
+			continue
+		}
 		text, err := json.Marshal(value)
 		if err != nil {
 			return fmt.Errorf("encode %s: %w", name, err)

@@ -48,7 +48,8 @@ func (rd *Reader) indexedRows(ctx context.Context, r *generationReader, q *Query
 		return Page{}, err
 	}
 
-	l := indexListing{generationReader: r, rd: rd, scan: scan, listed: map[string]bool{}, staleEntries: r.stale.entriesWithPrefix(q.Prefix)}
+	l := indexListing{generationReader: r, rd: rd, scan: scan, staleEntries: r.stale.entriesWithPrefix(q.Prefix)}
+	l.listed = make(map[string]bool, min(q.Limit, readTogether))
 	// Do the slow work before occupying one of buildPage's limited slots: after a crash, waiting for the log to catch up with the index,
 	// and after an erasure, recomputing index entries.
 	if l.staleEntries != nil || r.leastFolded() > r.view.Position() {
@@ -130,6 +131,9 @@ func (l *indexListing) entriesWithRecomputed(ctx context.Context, limit int) ([]
 
 // merge returns the next limit index entries in scan order, combining the stored ones with those recomputed after an erasure.
 func (l *indexListing) merge(stored []fold.Entry, limit int) []fold.Entry {
+	if len(l.recomputed) == 0 {
+		return stored
+	}
 	from, _ := slices.BinarySearchFunc(l.recomputed, fold.Entry{Sort: l.scan.From}, compareEntries)
 	inRange, _ := slices.BinarySearchFunc(l.recomputed[from:], fold.Entry{Sort: l.scan.To}, compareEntries)
 	if l.scan.Descending {
@@ -194,19 +198,23 @@ func (l *indexListing) add(ctx context.Context, entries []fold.Entry) error {
 		if err != nil {
 			return err
 		}
-		for i, s := range rows {
-			isCurrent, err := l.rewindTo(ctx, &s, batch[i])
+		if !l.page.q.counting {
+			l.page.Rows = slices.Grow(l.page.Rows, len(rows))
+		}
+		for i := range rows {
+			s := &rows[i]
+			isCurrent, err := l.rewindTo(ctx, s, batch[i])
 			if err != nil {
 				return err
 			}
 			if !isCurrent || l.listed[s.Key] {
 				continue
 			}
-			if l.page.endsBefore(&s) {
+			if l.page.endsBefore(s) {
 				return nil
 			}
 			l.last = batch[i].Sort
-			if l.page.offer(&s) {
+			if l.page.offer(s) {
 				l.listed[s.Key] = true
 			}
 		}

@@ -71,6 +71,9 @@ func (x *Index) RowsIn(s Span, limit int, also []byte) (pairs []Pair, alsoValue 
 	return scan.pairs, alsoValue, scan.position, nil
 }
 
+// usualPageRows is the initial capacity of a scan's result.
+const usualPageRows = 32
+
 // rowScan is one call of RowsIn, which merges a consistent snapshot of the overlay rows and the stored rows.
 type rowScan struct {
 	watch watchedScan
@@ -234,6 +237,9 @@ func (scan *rowScan) add(p Pair) {
 		return
 	}
 	scan.noteGapBefore(&p)
+	if scan.pairs == nil {
+		scan.pairs = make([]Pair, 0, min(max(scan.limit, 0), usualPageRows))
+	}
 	scan.pairs = append(scan.pairs, p)
 	scan.cost = 0
 	if scan.stored.Valid() && bytes.Equal(scan.stored.Key()[1:], p.Key) { // the last step has ended at this row
