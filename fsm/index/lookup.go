@@ -55,6 +55,10 @@ func (v *View) Lookup(id, stream string) (position uint64, ok bool, err error) {
 	var near [nearKey]byte
 	key := idKey(near[:0], id, stream)
 	v.index.mu.RLock()
+	if v.index.recent.lacks(stream, id) { // the filter covers at least the events of the view
+		v.index.mu.RUnlock()
+		return 0, false, nil
+	}
 	position = findID(key, v.active, v.frozen)
 	v.index.mu.RUnlock()
 	if position == 0 {
