@@ -115,9 +115,7 @@ func (s *sharedConn) run() {
 	if err != nil {
 		retryAfter := s.c.cfg.MaxBackoff
 		if errors.Is(err, errUnsupported) {
-			if !http1 { // otherwise HTTP/2 is still untried
-				retryAfter = sharedAgain
-			}
+			retryAfter = sharedAgain
 			if s.sharing.forReads {
 				s.c.reading.http2.Store(http1)
 			}
