@@ -159,11 +159,13 @@ func CPUTime(pid int) (time.Duration, error) {
 	return time.Duration(used.Nano()), nil
 }
 
-// OwnCPUTime returns the CPU time that this program has used so far.
-func OwnCPUTime() time.Duration {
-	var used syscall.Rusage
-	if syscall.Getrusage(syscall.RUSAGE_SELF, &used) != nil {
-		return 0
+// OwnCPUTime returns the CPU time that this program has used so far, including that of the commands that it has run to their end.
+func OwnCPUTime() (total time.Duration) {
+	for _, who := range []int{syscall.RUSAGE_SELF, syscall.RUSAGE_CHILDREN} {
+		var used syscall.Rusage
+		if syscall.Getrusage(who, &used) == nil {
+			total += time.Duration(used.Utime.Nano() + used.Stime.Nano())
+		}
 	}
-	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
+	return total
 }

@@ -96,10 +96,10 @@ var beforeRelease = replayJob{name: "before-release", models: []readModel{
 
 // modelRow is a row of a read model.
 type modelRow struct {
-	Region  string `json:"region"`
-	Items   int64  `json:"items"`
-	Total   int64  `json:"total"`
-	updated time.Time
+	Region  string    `json:"region"`
+	Items   int64     `json:"items"`
+	Total   int64     `json:"total"`
+	Updated time.Time `json:"updated"`
 }
 
 // modelRows are the rows of a read model by key.
@@ -121,7 +121,7 @@ func (m *readModel) fold(rows modelRows, s *sale, at time.Time) {
 		row.Region = s.Region
 		row.Items++
 		row.Total += m.amount.of(s)
-		row.updated = at
+		row.Updated = at
 	}
 }
 

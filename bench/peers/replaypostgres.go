@@ -122,7 +122,7 @@ func (p *replayPostgres) stored(ctx context.Context, j *replayJob) (got digest, 
 func (p *replayPostgres) readRows(ctx context.Context, got *digest, model, query string) error {
 	var key string
 	var row modelRow
-	return p.each(ctx, query, []any{&key, &row.Region, &row.Items, &row.Total, &row.updated}, func() error {
+	return p.each(ctx, query, []any{&key, &row.Region, &row.Items, &row.Total, &row.Updated}, func() error {
 		got.addRow(model, key, &row)
 		return nil
 	})
@@ -208,7 +208,7 @@ func (p pgxReplayer) store(ctx context.Context, m *readModel, rows modelRows) er
 	}
 	values := make([][]any, 0, len(rows))
 	for key, row := range rows {
-		values = append(values, []any{key, row.Region, row.Items, row.Total, row.updated})
+		values = append(values, []any{key, row.Region, row.Items, row.Total, row.Updated})
 	}
 	columns := []string{"key", "region", "items", "total", "updated"}
 	if _, err := p.conn.CopyFrom(ctx, pgx.Identifier{"models", m.name}, columns, pgx.CopyFromRows(values)); err != nil {

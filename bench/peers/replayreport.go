@@ -27,7 +27,7 @@ func (r *replayReport) String() string {
 	sections := []string{
 		heading,
 		r.table("median time, and in bold Cairn's rate as a multiple of this one", r.elapsed),
-		r.table("CPU seconds of the server + the Go client; the node's CPU time per event and peak memory", r.cost),
+		r.table("CPU seconds of the server + the Go client or the CLI; the node's CPU time per event and peak memory", r.cost),
 		r.table("99th percentile of appends without and during a build, and in bold their ratio", r.appends),
 	}
 	return strings.Join(slices.DeleteFunc(sections, func(s string) bool { return s == "" }), "\n")
