@@ -88,14 +88,16 @@ func SkipIdle(ctx context.Context, m *fsm.Machine, groups []*group.Group, after,
 		return err
 	}
 
-	m.NoteIdle(func(i *fsm.Idle) {
-		if i.At > 0 && i.At >= after {
-			i.At = max(i.At, through)
-		}
-		if i.Through >= after {
-			i.Through = max(i.Through, through)
-		}
-	}, idle...)
+	for _, g := range idle {
+		m.NoteIdle(func(i *fsm.Idle) {
+			if i.At > 0 && i.At >= after {
+				i.At = max(i.At, through)
+			}
+			if i.Searched(defs[g]) >= after {
+				i.NoteSearched(defs[g], through)
+			}
+		}, g)
+	}
 	return nil
 }
 
