@@ -50,8 +50,10 @@ func findFormat(v any, path string, isKnown bool) (at, name string) {
 		if name, ok := v["format"].(string); ok && slices.Contains(known, name) == isKnown {
 			return path + "/format", name
 		}
+		// A property may have the name of a keyword. The search for unknown formats must still skip it, because Apply repeats that search.
+		hasNames := isKnown && strings.HasSuffix(path, "/properties")
 		for _, member := range slices.Sorted(maps.Keys(v)) {
-			if isData(member) {
+			if isData(member) && !hasNames {
 				continue
 			}
 			if at, name := findFormat(v[member], path+"/"+member, isKnown); name != "" {

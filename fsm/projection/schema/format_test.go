@@ -83,6 +83,8 @@ func TestWarnings_UncheckedFormat(t *testing.T) {
 		due + `,"assert_format":true`:            "",
 		`"schema":{"format":"int64"}`:            "", // no setting would check it
 		`"schema":{"default":{"format":"date"}}`: "",
+
+		`"schema":{"properties":{"default":{"format":"date"}}}`: "schema/properties/default/format is not checked",
 	} {
 		r, err := Parse("T", 1, []byte("{"+body+"}"))
 		if err != nil {
