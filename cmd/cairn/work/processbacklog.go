@@ -62,6 +62,12 @@ func (p *processes) received(f *processForm, position uint64) string {
 	return ""
 }
 
+// shortReason fits the reason of a failure into a summary.
+func shortReason(reason string) string {
+	const maxColumns = 200
+	return words.Truncate(words.OneLine(reason), maxColumns)
+}
+
 // backlog describes what delays the workflows although none is parked, or returns "".
 func (p *processes) backlog() string {
 	var parts []string
@@ -70,7 +76,7 @@ func (p *processes) backlog() string {
 			return cmp.Or(a.Until.Compare(b.Until), cmp.Compare(a.Position, b.Position))
 		})
 		parts = append(parts, fmt.Sprintf("retrying %s, next %s (%s)", words.Counted(len(p.delays), "workflow"),
-			words.Printable(cmp.Or(next.Key, next.Stream)), words.OneLine(cmp.Or(next.Reason, "no reason was given"))))
+			words.Printable(cmp.Or(next.Key, next.Stream)), shortReason(cmp.Or(next.Reason, "no reason was given"))))
 	}
 	if reason := p.whyUndelivered(); reason != "" {
 		parts = append(parts, reason)
