@@ -55,7 +55,7 @@ func (d Definition) Work(ctx context.Context, c *client.Client, o client.WorkOpt
 
 // Define creates the workflow's consumer group and the projection that lists its instances. If the group exists, Define
 // adds any missing event types and keeps its other settings. Run may be nil for this call. If it is set, the caller is a
-// worker, and Define logs a warning about added types, because the worker differs from the released definition.
+// worker, and Define logs a warning about added types or another start type, because the worker differs from the released definition.
 //
 // Events appended before the first definition do not start instances. If you run [Definition.Work] in a goroutine, call
 // Define before the application accepts requests.
@@ -63,7 +63,7 @@ func (d Definition) Define(ctx context.Context, c *client.Client) error {
 	if err := d.check(false); err != nil {
 		return err
 	}
-	added, err := d.addedTypes(ctx, c)
+	added, oldStart, err := d.changes(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -71,28 +71,31 @@ func (d Definition) Define(ctx context.Context, c *client.Client) error {
 	if err == nil && d.Run != nil && len(added) > 0 {
 		c.Logger().Warn("cairn worker changed a workflow definition; update your definitions folder, if any", "process", d.Name, "added_types", added)
 	}
+	if err == nil && d.Run != nil && oldStart != "" && oldStart != d.Begins {
+		c.Logger().Warn("cairn worker changed the start type of a workflow; update your definitions folder, if any", "process", d.Name, "from", oldStart, "to", d.Begins)
+	}
 	if client.IsNotFound(err) {
 		return fmt.Errorf("the nodes are older than this client and do not support workflows yet: upgrade them first: %w", err)
 	}
 	return err
 }
 
-// addedTypes returns the event types that d would add to an existing definition.
-func (d *Definition) addedTypes(ctx context.Context, c *client.Client) ([]string, error) {
+// changes returns the event types that d would add to an existing definition, and the start type of that definition, if it is known.
+func (d *Definition) changes(ctx context.Context, c *client.Client) (added []string, oldStart string, err error) {
 	g, err := c.Group(ctx, d.Name)
 	if p, ok := errors.AsType[*client.Problem](err); ok && (p.Code == client.CodeNotFound || p.Code == client.CodeForbidden) {
-		return nil, nil // the definition request reports any permission that it lacks
+		return nil, "", nil // the definition request reports any permission that it lacks
 	}
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	var match struct {
 		Types []string `json:"types"`
 	}
 	if err := json.Unmarshal(g.Match, &match); err != nil {
-		return nil, fmt.Errorf("decode group %s: %w", d.Name, err)
+		return nil, "", fmt.Errorf("decode group %s: %w", d.Name, err)
 	}
-	return rules.Types(d.Name, d.form(), match.Types)[len(match.Types):], nil
+	return rules.Types(d.Name, d.form(), match.Types)[len(match.Types):], g.Begins, nil
 }
 
 func (d *Definition) form() *api.ProcessDefinition {

@@ -67,4 +67,10 @@ func testReleasedProcess(t *testing.T) {
 	if got, err := c.EventChanges(t.Context(), r.First); err != nil || len(got.Changes) != 1 || got.Changes[0].Key != "ann" {
 		t.Errorf("got %+v, %v, want a change of row ann", got, err)
 	}
+
+	remind.Begins, remind.Hears = "Moved", []string{"Booked"}
+	clienttest.NoError(t, remind.Define(t.Context(), c))
+	if got := logged.String(); !strings.Contains(got, "from=Booked to=Moved") {
+		t.Errorf("got log %q, want a warning about the new start type", got)
+	}
 }

@@ -259,9 +259,10 @@ class Processes(Works, Decides):
         self._caller.options.pinned.check([begins, *hears])
         body = encode({"key": key, "begins": begins, "hears": hears}).encode()
         try:
-            known = (await self._caller.fetch(Request(path("groups", name))))["match"].get("types", [])
+            group = await self._caller.fetch(Request(path("groups", name)))
+            known, old_start = group["match"].get("types", []), group.get("begins")
         except (NotFound, Forbidden, InvalidRequest):  # the definition request reports a missing permission or an invalid name
-            known = None
+            known, old_start = None, None
         try:
             await self._caller.fetch(Request(path("processes", name), "PUT", body, leader=True, write=True, limit=CHANGE_LIMIT))
         except InvalidRequest as refused:
@@ -271,6 +272,8 @@ class Processes(Works, Decides):
             raise NotFound({**refused.document, "detail": detail}, refused.node, refused.as_of) from None
         if known and (added := sorted({begins, f"{name}.Woken", *hears}.difference(known))):
             log.warning("this worker added %s to the definition of workflow %s; update your definitions folder, if any", ", ".join(added), name)
+        if old_start and old_start != begins:
+            log.warning("this worker changed the start type of workflow %s from %s to %s; update your definitions folder, if any", name, old_start, begins)
 
     async def process(
         self, name: str, function: Callable[[AsyncProcess], Awaitable[None]], *, key: str, begins: str, hears: str | Iterable[str] = (),

@@ -53,6 +53,10 @@ class Application(unittest.TestCase):
             self.assertEqual(1, cairn.erase(stream="visit-7", reason="r", end_processes=True, wait=True)["ended"]["count"])
             self.assertRaises(NotFound, cairn.process_status, "remind", "patient:7")
 
+            with self.assertLogs("cairn_events") as logs:
+                cairn.define_process("remind", key="patient", begins="Moved", hears="Booked")
+            self.assertIn("from Booked to Moved", logs.output[0])
+
     def test_erase_reports_data_written_back_and_a_retention_lock(self) -> None:
         with start_cairn(DEFINITIONS) as cairn:
             async def status(*_: object) -> object:

@@ -33,6 +33,8 @@ export async function define(cairn, cluster, name, options) {
     const added = [...needed].filter((type) => !before?.match.types?.includes(type));
     if (before && added.length > 0)
         console.warn(`cairn: this worker added ${added.join(", ")} to the definition of workflow ${name}; update your definitions folder, if any`);
+    if (before?.begins && before.begins !== definition.begins)
+        console.warn(`cairn: this worker changed the start type of workflow ${name} from ${before.begins} to ${definition.begins}; update your definitions folder, if any`);
 }
 export async function work(cairn, cluster, name, run, options) {
     const worker = workerOf(name, run, options);

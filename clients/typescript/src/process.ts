@@ -79,6 +79,10 @@ export async function define<B extends AnyEvent, H extends AnyEvent>(
     console.warn(
       `cairn: this worker added ${added.join(", ")} to the definition of workflow ${name}; update your definitions folder, if any`,
     );
+  if (before?.begins && before.begins !== definition.begins)
+    console.warn(
+      `cairn: this worker changed the start type of workflow ${name} from ${before.begins} to ${definition.begins}; update your definitions folder, if any`,
+    );
 }
 
 export async function work<B extends AnyEvent, H extends AnyEvent, A extends AnyEvent>(

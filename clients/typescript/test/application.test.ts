@@ -50,6 +50,9 @@ test("a worker changes a definition and parks a process, which an erasure ends",
   const erasure = await cairn.erase({ stream: "visit-7", reason: "r" }, { endProcesses: true, wait: true });
   assert.equal(erasure.ended?.count, 1);
   await assert.rejects(cairn.processStatus("remind", "patient:7"), NotFound);
+
+  await cairn.defineProcess("remind", { key: "patient", begins: "Moved", hears: ["Booked"] });
+  assert.match(warn.mock.calls.at(-1)?.arguments[0], /from Booked to Moved/);
 });
 
 test("erase reports data that is written back, and a retention lock", async (t) => {
