@@ -32,7 +32,7 @@ func TestRun(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, &printed)
 	}
-	if lines := strings.Count(printed.String(), "\n| "); lines != 13 || strings.Contains(printed.String(), "|  |") {
+	if lines := strings.Count(printed.String(), "\n| "); lines != 14 || strings.Contains(printed.String(), "|  |") {
 		t.Errorf("%d lines, or some have no value:\n%s", lines, &printed)
 	}
 	if _, err := os.Stat(data); !errors.Is(err, fs.ErrNotExist) {
