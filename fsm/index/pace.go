@@ -1,6 +1,7 @@
 package index
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -43,6 +44,7 @@ func (s *store) isUrgent() bool {
 }
 
 // errNoSpace fails a compaction. Unlike after a cancellation, Pebble then starts none of its own on those keys for 30 seconds.
+// It has no other backoff, so a pause precedes each such failure.
 var errNoSpace = errors.New("the compaction does not fit on the disk")
 
 // awaitSpace precedes a write of size bytes by a compaction, which keeps its input until its output is complete. If the rest of
@@ -58,7 +60,7 @@ func (s *store) awaitSpace(j *job, size int) error {
 		case s.waiting.Load() > 0: // a write or a savepoint may be waiting for it
 			return nil
 		case s.isFreeingSpace.Load() && j.isDeferrable: // it may omit the tombstones, and so copy the dropped rows
-			return errNoSpace
+			return cmp.Or(s.pauseForSpace(), errNoSpace)
 		case s.purges.Load() > 0 && hasWaited: // its input predates the purge, which would wait for it
 			return pebble.ErrCancelledCompaction
 		case s.purges.Load() > 0: // a purge must complete, and usually frees space
@@ -68,13 +70,21 @@ func (s *store) awaitSpace(j *job, size int) error {
 		case written > 0: // it must not keep its output while it waits
 			return pebble.ErrCancelledCompaction
 		}
-		select {
-		case <-time.After(spacePause):
-		case <-s.stop:
-			return pebble.ErrCancelledCompaction
+		if err := s.pauseForSpace(); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// pauseForSpace sleeps for spacePause, unless the index closes first.
+func (s *store) pauseForSpace() error {
+	select {
+	case <-time.After(spacePause):
+		return nil
+	case <-s.stop:
+		return pebble.ErrCancelledCompaction
+	}
 }
 
 // pacedFile is a compaction output file whose writes are throttled.

@@ -184,3 +184,45 @@ func TestCompaction_AwaitsSpace(t *testing.T) {
 		t.Error("a compaction continues, although other files have taken the space for its output")
 	}
 }
+
+// Pebble repeats a failed compaction at once if it has forgotten the failure. In virtual time it always has, because its clock is
+// negative there. A loop without a pause would stop that time, and with it the whole simulation.
+func TestCompactDropped_PausesAfterFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const maxChecks = 200
+		check := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		var isFull atomic.Bool
+		var checks atomic.Int64
+		x, _, err := Open(Options{FS: vfs.NewMem(), Dir: "state", SpareBytes: func() int64 {
+			if isFull.Load() && checks.Add(1) < maxChecks {
+				return 0
+			}
+			return 1 << 30
+		}})
+		check(err)
+		defer x.Close()
+		writeTable := func() {
+			check(x.WriteRows([]Pair{{[]byte("cursor"), []byte("value")}}))
+			check(dbOf(&x.store).Flush())
+		}
+		writeTable()
+		check(dbOf(&x.store).Compact(t.Context(), rowKey(nil, nil), rowsEnd(nil), false))
+		isFull.Store(true)
+		for range l0Threshold {
+			writeTable()
+		}
+
+		// Keep the state of CompactDropped for a second, as a long compaction would.
+		x.store.isFreeingSpace.Store(true)
+		time.Sleep(time.Second)
+		x.store.isFreeingSpace.Store(false)
+		if got := checks.Load(); got < 2 || got >= maxChecks {
+			t.Errorf("the compaction checked the disk space %d times in a second, want about one check per pause", got)
+		}
+	})
+}
