@@ -171,6 +171,31 @@ func TestParse_Rejects(t *testing.T) {
 	}
 }
 
+// Small and large objects are sorted in different ways.
+func TestParse_SortsMembers(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		numbers := rapid.SliceOfNDistinct(rapid.IntRange(100, 999), 1, 40, rapid.ID).Draw(t, "numbers")
+		object := func(numbers []int) string {
+			var members []string
+			for _, n := range numbers {
+				members = append(members, fmt.Sprintf(`"m%d":%d`, n, n))
+			}
+			return "{" + strings.Join(members, ",") + "}"
+		}
+		v, err := ParseText(object(numbers))
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := object(slices.Sorted(slices.Values(numbers)))
+		if got, err := v.AppendJSON(nil, 1000); err != nil || string(got) != want {
+			t.Fatalf("the parsed object is %s (%v), want %s", got, err, want)
+		}
+		if _, err := ParseText(object(append(numbers, numbers[0]))); err == nil {
+			t.Fatal("an object with a repeated name was accepted, want an error")
+		}
+	})
+}
+
 func TestAppendJSON_Limit(t *testing.T) {
 	for _, v := range []Value{TextOf("abc"), ListOf(NumberOf(1), NumberOf(2))} {
 		if b, err := v.AppendJSON([]byte("x"), 5); err != nil || len(b) != 6 {

@@ -164,10 +164,7 @@ func (r *reader) object(depth int) (Value, error) {
 		}
 	}
 
-	n := r.pop(firstValue)
-	n.names = append(make([]string, 0, len(r.names)-firstName), r.names[firstName:]...)
-	clear(r.names[firstName:])
-	r.names = r.names[:firstName]
+	n := r.popMembers(firstName, firstValue)
 	if duplicate, ok := n.order(); !ok {
 		return Value{}, fmt.Errorf("the name %s is there twice", quote(duplicate))
 	}
@@ -208,6 +205,35 @@ func (r *reader) pop(first int) *node {
 	copy(out.values, r.values[first:])
 	clear(r.values[first:])
 	r.values = r.values[:first]
+	return out
+}
+
+// popMembers is pop for the members of an object. It copies a small object in the order of its names, because sorting their
+// indexes costs much less than swapping names and values.
+func (r *reader) popMembers(firstName, firstValue int) *node {
+	names, values := r.names[firstName:], r.values[firstValue:]
+	out := newNode(make([]string, len(names)), len(values))
+	var sorted [24]uint8
+	if len(names) > len(sorted) {
+		copy(out.names, names)
+		copy(out.values, values)
+	} else {
+		for i, name := range names {
+			at := i
+			for ; at > 0 && name < names[sorted[at-1]]; at-- {
+				sorted[at] = sorted[at-1]
+			}
+			sorted[at] = uint8(i)
+		}
+		for at, i := range sorted[:len(names)] {
+			out.names[at] = names[i]
+			out.values[at] = values[i]
+		}
+	}
+	clear(names)
+	clear(values)
+	r.names = r.names[:firstName]
+	r.values = r.values[:firstValue]
 	return out
 }
 

@@ -137,6 +137,14 @@ func (v Value) Text() string {
 	return v.text()
 }
 
+// NumberText returns the JSON text of a parsed number, and "" for other values.
+func (v Value) NumberText() string {
+	if v.kind != Number {
+		return ""
+	}
+	return v.text()
+}
+
 // Truth reports whether v is the bool true.
 func (v Value) Truth() bool { return v.kind == Bool && v.bits == 1 }
 

@@ -2,7 +2,6 @@ package schema
 
 import (
 	"cmp"
-	"encoding/json"
 	"math/big"
 	"reflect"
 	"slices"
@@ -58,8 +57,8 @@ func (d *document) accepts(data []byte) (v expr.Value, work float64, ok bool) {
 func (m *measure) visitParsed(v expr.Value, depth int) {
 	m.values++
 	m.depth = max(m.depth, depth)
-	if v.Kind() == expr.Number && !countable(numberText(v)) {
-		m.number = numberText(v)
+	if v.Kind() == expr.Number && !countable(v.NumberText()) {
+		m.number = v.NumberText()
 	}
 	for _, member := range v.Members() {
 		m.visitParsed(member, depth+1)
@@ -67,11 +66,6 @@ func (m *measure) visitParsed(v expr.Value, depth int) {
 	for i := 0; v.Kind() == expr.List && i < v.Len(); i++ {
 		m.visitParsed(v.Element(i), depth+1)
 	}
-}
-
-func numberText(v expr.Value) string {
-	number, _ := v.Any().(json.Number)
-	return string(number)
 }
 
 // conforms reports whether v is certain to be valid under a schema with only commonKeywords. A nil schema accepts everything.
@@ -122,7 +116,7 @@ func hasType(types jsonschema.Types, v expr.Value) bool {
 	if types&typeOfKind[v.Kind()] != 0 {
 		return true
 	}
-	return types&integerType != 0 && v.Kind() == expr.Number && !strings.ContainsAny(numberText(v), ".eE")
+	return types&integerType != 0 && v.Kind() == expr.Number && !strings.ContainsAny(v.NumberText(), ".eE")
 }
 
 // isAmong leaves lists, maps and other spellings of a number to the library.
@@ -178,7 +172,7 @@ func numberConforms(s *jsonschema.Schema, v expr.Value) bool {
 
 // compareNumber compares a countable number with a limit exactly.
 func compareNumber(v expr.Value, limit *big.Rat) int {
-	text := numberText(v)
+	text := v.NumberText()
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil && limit.IsInt() && limit.Num().IsInt64() {
 		return cmp.Compare(n, limit.Num().Int64())
 	}
