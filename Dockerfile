@@ -5,7 +5,7 @@ WORKDIR /src
 COPY . .
 # Left empty, the programs have the version of internal/version.
 ARG VERSION=
-ENV CGO_ENABLED=0 GOFLAGS="-buildvcs=false -trimpath"
+ENV CGO_ENABLED=0 GOFLAGS="-buildvcs=false -trimpath -gcflags=all=-dwarf=false"
 RUN mkdir -p /image/data && \
   go build -ldflags "-s ${VERSION:+-X main.version=$VERSION}" -o /image/cairn ./cmd/cairn && \
   go build -ldflags "-s ${VERSION:+-X main.version=$VERSION}" -o /image/cairn-node ./cmd/node && \

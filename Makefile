@@ -3,8 +3,9 @@
 
 # No package needs cgo. The binaries are static, and the Go runtime's memory limit covers all allocations.
 export CGO_ENABLED := 0
-# Releases and images use the same flags, so all builds share one cache.
-export GOFLAGS := -trimpath $(filter-out -trimpath,$(GOFLAGS))
+# Releases and images use the same flags, so all builds share one cache. The linker's -s would discard the DWARF data anyway.
+BUILDFLAGS := -trimpath -gcflags=all=-dwarf=false
+export GOFLAGS := $(BUILDFLAGS) $(filter-out $(BUILDFLAGS),$(GOFLAGS))
 # A Go that is too old downloads a patched toolchain. Any other builds offline.
 export GOTOOLCHAIN := $(shell scripts/toolchain.sh)
 

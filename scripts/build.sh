@@ -9,7 +9,7 @@ if ! command -v go >/dev/null; then
   exit 1
 fi
 # These are the Makefile's settings, so builds and tests share Go's cache. GOGC applies to the compiler.
-export CGO_ENABLED=0 GOFLAGS="-trimpath ${GOFLAGS:-}" GOGC=400
+export CGO_ENABLED=0 GOFLAGS="-trimpath -gcflags=all=-dwarf=false ${GOFLAGS:-}" GOGC=400
 GOTOOLCHAIN=$(scripts/toolchain.sh)
 export GOTOOLCHAIN
 ldflags=${GO_LDFLAGS:-"-s -X main.version=$(scripts/version.sh)"}

@@ -35,4 +35,4 @@ diff -u deploy/kubernetes.yaml - <<<"$generated" || { echo "chart: deploy/kubern
 helm lint --strict --quiet --kube-version 1.34.0 deploy/chart
 cd deploy
 # These are the Makefile's settings, so nothing is compiled twice.
-CGO_ENABLED=0 go test -trimpath -vet=off -ldflags=-s -count=1 -run '^TestChart'
+CGO_ENABLED=0 go test -trimpath -gcflags=all=-dwarf=false -vet=off -ldflags=-s -count=1 -run '^TestChart'

@@ -98,7 +98,7 @@ compose() { docker-compose --ansi never "$@" 2>>"$folder/compose.log"; }
 # Go uses them only for the same sources and flags. Without them the image takes three minutes longer.
 compiled() {
   local packages
-  packages=$(cd "$repo" && CGO_ENABLED=0 go list -trimpath -deps -export -f '{{.Export}}' ./cmd/cairn ./cmd/node | grep .)
+  packages=$(cd "$repo" && CGO_ENABLED=0 go list -trimpath -gcflags=all=-dwarf=false -deps -export -f '{{.Export}}' ./cmd/cairn ./cmd/node | grep .)
   echo "$packages"
   grep -rlF --include='*-a' -f <(sed 's|.*/||; s|-d$||' <<<"$packages") "$cache"
 }

@@ -5,7 +5,7 @@
 # which takes a minute.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-export CGO_ENABLED=0 GOFLAGS=-trimpath # as in the Makefile, so that nothing is compiled twice
+export CGO_ENABLED=0 GOFLAGS='-trimpath -gcflags=all=-dwarf=false' # as in the Makefile, so that nothing is compiled twice
 out=$(mktemp -d)
 export JEPSEN_LITE_BINARY=$out/cairn-node # one program has all mistakes
 overlay=$(go run ./jepsen-lite/mistakes/overlay "$out/mistakes")

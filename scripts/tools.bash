@@ -48,7 +48,7 @@ go_install() {
 }
 
 # These are the Makefile's settings, so the standard library is not compiled again.
-go_install_into() { CGO_ENABLED=0 GOBIN=$2/bin go install -trimpath -ldflags=-s "$1"; }
+go_install_into() { CGO_ENABLED=0 GOBIN=$2/bin go install -trimpath -gcflags=all=-dwarf=false -ldflags=-s "$1"; }
 
 # npm_install PATH PACKAGE@VERSION makes PATH a link to a directory that has this npm package in node_modules/.
 npm_install() {

@@ -6,7 +6,7 @@
 set -euo pipefail
 release=${1:?name the commit of the earlier release}
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
-export CGO_ENABLED=0 GOFLAGS=${GOFLAGS:--trimpath}
+export CGO_ENABLED=0 GOFLAGS=${GOFLAGS:--trimpath -gcflags=all=-dwarf=false}
 modules=$PWD/clients/typescript/node_modules
 [ -d "$modules" ] || (cd clients/typescript && npm ci --no-audit --no-fund)
 work=$(mktemp -d)

@@ -22,6 +22,9 @@ import (
 // allTargets lists the platforms that are built by default. The Windows archive has no server.
 const allTargets = "linux/amd64,linux/arm64,darwin/amd64,darwin/arm64,windows/amd64"
 
+// noDWARF matches the Makefile's flags, so that both share Go's cache. The programs are linked without that data anyway.
+const noDWARF = "-gcflags=all=-dwarf=false"
+
 // release describes the build of one commit.
 type release struct {
 	source  string // checkout of the commit
@@ -107,7 +110,7 @@ func (r *release) notices() error {
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command("go", "run", "-trimpath", "./internal/notices", to)
+	cmd := exec.Command("go", "run", "-trimpath", noDWARF, "./internal/notices", to)
 	cmd.Dir = r.source
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -126,7 +129,7 @@ func (r *release) build(system, processor, program, dir string) error {
 	if system == "windows" {
 		to += ".exe"
 	}
-	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w -X main.version="+r.version, "-o", to, source)
+	cmd := exec.Command("go", "build", "-trimpath", noDWARF, "-buildvcs=false", "-ldflags", "-s -w -X main.version="+r.version, "-o", to, source)
 	cmd.Dir = r.source
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+system, "GOARCH="+processor)
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -42,7 +42,7 @@ func olderPrograms(ctx context.Context, release, dir string) (programs, error) {
 	for _, args := range [][]string{
 		{"git", "archive", "--prefix", "old/", "--output", archive, release},
 		{"tar", "-xf", archive, "-C", dir},
-		{"go", "build", "-C", tree, "-trimpath", "-o", "bin/", "./cmd/node", "./cmd/cairn"},
+		{"go", "build", "-C", tree, "-trimpath", "-gcflags=all=-dwarf=false", "-o", "bin/", "./cmd/node", "./cmd/cairn"},
 	} {
 		if out, err := exec.CommandContext(ctx, args[0], args[1:]...).CombinedOutput(); err != nil {
 			return programs{}, fmt.Errorf("build release %s: %w\n%s", release, err, out)

@@ -39,7 +39,10 @@ func TestCases(t *testing.T) {
 			t.Fatalf("%s: %v", file, err)
 		}
 		for _, one := range cases {
-			t.Run(strings.TrimSuffix(filepath.Base(file), ".json")+"/"+one.Name, one.run)
+			t.Run(strings.TrimSuffix(filepath.Base(file), ".json")+"/"+one.Name, func(t *testing.T) {
+				t.Parallel()
+				one.run(t)
+			})
 		}
 	}
 }
