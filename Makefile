@@ -128,10 +128,10 @@ modules: test-programs ## test the separate Go modules, including the examples a
 		xargs -P 2 -I {} sh -c 'cd {} && go vet && "$$0" -vet=off -ldflags=-s -count=1 -timeout 20m $(TESTFLAGS)' '$(CURDIR)/scripts/go-test.sh'
 
 # These tests compare files and start no node. They also belong to 'make test' or 'make modules', which reuse what is compiled here.
-CONSISTENCY := ^Test(OpenAPI_Made|Reference.*|Documents_.*|Walk|Version|EarlierWheels|Picture_Matches.*|Overlay_AllPatchesFit)$$
+CONSISTENCY := ^Test(OpenAPI_Made|Reference.*|Documents_.*|Paths_Exist|Walk|Version|EarlierWheels|Picture_Matches.*|Overlay_AllPatchesFit)$$
 consistency: test-programs ## check generated files, references in the documents, versions and released interfaces
 	@status=0; \
-	go test -vet=off -ldflags=-s -run '$(CONSISTENCY)' ./clients ./bench/picture ./jepsen-lite/mistakes ./httpapi ./cmd/cairn ./cmd/cairn/fileschemas ./cmd/node || status=1; \
+	go test -vet=off -ldflags=-s -run '$(CONSISTENCY)' ./clients ./bench/picture ./jepsen-lite/mistakes ./internal/documents ./httpapi ./cmd/cairn ./cmd/cairn/fileschemas ./cmd/node || status=1; \
 	go test -C internal/promises -vet=off -ldflags=-s -count=1 -skip '^TestFirstProgram$$' || status=1; \
 	(cd clients/python && python3 make_types.py ../../httpapi/openapi.json | diff -u cairn_events/types.py -) || status=1; \
 	exit $$status

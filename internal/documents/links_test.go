@@ -1,4 +1,4 @@
-package main
+package documents
 
 import (
 	"io/fs"
@@ -63,7 +63,7 @@ func TestDocuments_NamedByPrograms(t *testing.T) {
 func checkPlace(t *testing.T, from, file, heading string) {
 	t.Helper()
 	if _, err := os.Stat(file); err != nil {
-		t.Errorf("%s: %v", from, err)
+		t.Errorf("%s refers to a file that must exist: %v", from, err)
 		return
 	}
 	if heading == "" || strings.Contains(readText(t, file), `<a id="`+heading+`"></a>`) { // a renamed heading keeps its released anchor
@@ -146,4 +146,13 @@ func TestDocuments_NameExistingTests(t *testing.T) {
 			t.Errorf("cluster/PROCEDURES.md names %s, which does not exist", name[1])
 		}
 	}
+}
+
+func readText(t *testing.T, file string) string {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
 }
