@@ -77,6 +77,7 @@ for ((i = 0; SECONDS < 60 * minutes; i++)); do
   printf '%4d s  %s\n' $((SECONDS - begun)) "$verdict"
 done
 
+[ "$i" -ge ${#rounds[@]} ] || echo "not run for lack of time: ROUNDS='${rounds[*]:i}'"
 echo "$valid valid, $unclear unclear, ${#failures[@]} failed"
 if [ ${#failures[@]} != 0 ]; then
   printf 'repeat with: %s\n' "${failures[@]}"
