@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"cairn/client"
 	"cairn/event"
@@ -152,8 +153,12 @@ func (b *batch) readVersion(ctx context.Context) error {
 	})
 }
 
-// wipeHistories makes the first deletions of all scenarios, and waits until they are wiped. The leader pauses for up to
-// minutes after each round of wiping, so a projection that reads whole payloads holds the deletions back for a single round.
+// wipePause is how long the leader may wait after the last deletion before it begins another round of wiping (quietTime in
+// feature/removal).
+const wipePause = 2 * time.Minute
+
+// wipeHistories makes the first deletions of all scenarios, and waits until they are wiped. A projection that reads whole payloads
+// holds them back, so that one round usually suffices. An earlier round that an erasure has prolonged still causes a wipePause.
 func (b *batch) wipeHistories(ctx context.Context) error {
 	c := b.subject.client
 	defined, err := c.DefineProjection(ctx, "hold", []byte(`{"match": {"within": ["s*", "relic*"]}, "key": "'all'", "when": {"*": "{'last': event.data}"}}`))
@@ -167,7 +172,7 @@ func (b *batch) wipeHistories(ctx context.Context) error {
 	if err := c.DeleteProjection(ctx, "hold"); err != nil && !client.IsNotFound(err) {
 		return err
 	}
-	return await(ctx, "deleted events to be wiped", func() (bool, error) { return b.isWiped(ctx) })
+	return awaitWithin(ctx, wipePause+patience, "deleted events to be wiped", func() (bool, error) { return b.isWiped(ctx) })
 }
 
 // isWiped reports whether nodes treat the payloads of all deleted events as absent.

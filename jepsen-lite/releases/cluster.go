@@ -25,11 +25,19 @@ const patience = 2 * time.Minute
 
 // await polls until a condition holds or fails.
 func await(ctx context.Context, what string, holds func() (bool, error)) error {
-	begun := time.Now()
-	for time.Since(begun) < patience {
+	return awaitWithin(ctx, patience, what, holds)
+}
+
+// awaitWithin is await with another limit. It polls less and less often, and once more after the limit.
+func awaitWithin(ctx context.Context, limit time.Duration, what string, holds func() (bool, error)) error {
+	for begun := time.Now(); ; {
+		isLast := time.Since(begun) >= limit
 		done, err := holds()
 		if done && err == nil {
 			return nil
+		}
+		if isLast && err == nil {
+			return fmt.Errorf("waited %s for %s", limit, what)
 		}
 		if err == nil {
 			err = sleep.For(ctx, 10*time.Millisecond+time.Since(begun)/4)
@@ -38,7 +46,6 @@ func await(ctx context.Context, what string, holds func() (bool, error)) error {
 			return fmt.Errorf("wait for %s: %w", what, err)
 		}
 	}
-	return fmt.Errorf("waited %s for %s", patience, what)
 }
 
 // environment returns the variables of nodes and CLIs. Many of them share the processors, so idle threads that spin and
