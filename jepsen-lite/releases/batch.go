@@ -36,6 +36,7 @@ type batch struct {
 	*settings
 	apps   map[string]app.App
 	report *report
+	began  time.Time
 
 	subject   *cluster // receives the releases
 	reference *cluster // keeps the first definitions
@@ -50,6 +51,7 @@ type batch struct {
 }
 
 func (b *batch) run(ctx context.Context, dir string, first, seeds int) error {
+	b.began = time.Now()
 	name := fmt.Sprint("releases-", first)
 	dir = filepath.Join(dir, name)
 	b.evidence = filepath.Join(dir, "evidence")

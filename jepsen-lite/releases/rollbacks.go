@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"cairn/client"
 	"cairn/jepsen-lite/releases/app"
@@ -125,7 +126,12 @@ func (r *rollbacks) expire(ctx context.Context, stream string) error {
 	if _, err := r.subject.client.Expire(ctx, r.prefix+"visit", "1s"); err != nil {
 		return err
 	}
-	return await(ctx, "the expiry", func() (bool, error) {
+	// The restarts of an upgrade delay expiry by the uptime that the log has not recorded (docs/deletion.md).
+	limit := patience
+	if r.upgraded {
+		limit += time.Since(r.began)
+	}
+	return awaitWithin(ctx, limit, "the expiry", func() (bool, error) {
 		for _, err := range r.subject.client.AllOfStream(ctx, stream, client.ReadOptions{}) {
 			if !client.IsDeleted(err) && !client.IsNotFound(err) {
 				return false, err
