@@ -105,7 +105,7 @@ no-read-round -seeds 8 -fault overstay
 early-reads -nodes 3 -workload append -nemesis pause -time 120s
 stale-refusals -seeds 8 -fault overstay
 early-commit -seeds 8 -fault bare-majority
-late-snapshot -seeds 16 -fault late
+late-snapshot -seeds 96 -fault late
 skip-guards -nodes 3 -workload bank-guarded,projection,schema-change-under-load -nemesis none -time 10s
 lost-rows -nodes 3 -workload bank-guarded,projection,schema-change-under-load -nemesis none -time 10s
 stale-rows -nodes 3 -workload bank-guarded,projection,schema-change-under-load -nemesis none -time 10s

@@ -18,6 +18,9 @@ import (
 // maxLateness is the longest time for which the network keeps a request. It outlasts every timeout of a sender.
 const maxLateness = 20 * time.Second
 
+// repeatDelay lets the leader apply the entries that a repeated snapshot would delete, so that the durability check notices.
+const repeatDelay = 10 * time.Millisecond
+
 // fate is what the network does with a request between nodes.
 type fate int
 
@@ -62,6 +65,15 @@ func (n *network) fateOfRaft(request any, to string) fate {
 	return n.drawFate(!isFrequent)
 }
 
+// repeatsSnapshot chooses half of the snapshots during the fault late. These arrive again at the worst moment, when the receiver has
+// acknowledged later entries. They are streamed, as for a follower whose downloads fail, because the first install of an offered
+// snapshot consumes its files.
+func (n *network) repeatsSnapshot() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.stragglers.percent.Load() > 0 && n.rng.IntN(2) == 0
+}
+
 // frequentCalls are the calls that nodes make all the time.
 var frequentCalls = []string{"forward", "health", "meet", "progress", "status", "watch", wire.CallReadIndex, wire.CallTerm}
 
@@ -76,13 +88,17 @@ func (n *network) fateOfCall(name string) fate {
 	return f
 }
 
-// deliverLater calls deliver after a random time, even if the sender has died. The receiver is whichever process then runs at
-// the address, as it is behind a proxy, provided that it accepts the sender's connection.
-func (e *endpoint) deliverLater(address, server string, deliver func(ctx context.Context, receiver *endpoint)) {
-	n := e.net
+// drawLateness chooses for how long the network keeps a request.
+func (n *network) drawLateness() time.Duration {
 	n.mu.Lock()
-	delay := time.Duration(n.rng.Int64N(int64(maxLateness >> n.rng.IntN(8))))
-	n.mu.Unlock()
+	defer n.mu.Unlock()
+	return time.Duration(n.rng.Int64N(int64(maxLateness >> n.rng.IntN(8))))
+}
+
+// deliverAfter calls deliver after a delay, even if the sender has died. The receiver is whichever process then runs at
+// the address, as it is behind a proxy, provided that it accepts the sender's connection.
+func (e *endpoint) deliverAfter(delay time.Duration, address, server string, deliver func(ctx context.Context, receiver *endpoint)) {
+	n := e.net
 	n.stragglers.underWay.Add(1)
 	time.AfterFunc(delay, func() {
 		defer n.stragglers.underWay.Add(-1)
@@ -110,15 +126,20 @@ func (n *network) awaitStragglers() {
 // callLater makes a call arrive later.
 func (e *endpoint) callLater(address, name string, body []byte) {
 	body = bytes.Clone(body)
-	e.deliverLater(address, "", func(ctx context.Context, receiver *endpoint) {
+	e.deliverAfter(e.net.drawLateness(), address, "", func(ctx context.Context, receiver *endpoint) {
 		if service := receiver.service.Load(); service != nil {
 			_, _ = (*service)(ctx, name, body) // the response has no receiver
 		}
 	})
 }
 
-// requestLater makes a request of Raft arrive later. It reads the stream of a snapshot now, and leaves it readable for the sender.
-func (t *transport) requestLater(address string, id raft.ServerID, request any, data *stream) error {
+// keepCopy makes a request of Raft arrive later, if that is its fate or it is a snapshot to repeat. It reads the stream of a snapshot
+// now, and leaves it readable for the sender.
+func (t *transport) keepCopy(f fate, address string, id raft.ServerID, request any, data *stream) error {
+	isLate := f == late || f == twice
+	if !isLate && (data == nil || !data.isRepeated) {
+		return nil
+	}
 	rpc := raft.RPC{Command: copyRequest(request), RespChan: make(chan raft.RPCResponse, 1)}
 	if data != nil {
 		whole, err := io.ReadAll(data.from)
@@ -127,7 +148,7 @@ func (t *transport) requestLater(address string, id raft.ServerID, request any, 
 		}
 		data.from, rpc.Reader = bytes.NewReader(whole), bytes.NewReader(whole)
 	}
-	t.end.deliverLater(address, string(id), func(ctx context.Context, receiver *endpoint) {
+	deliver := func(ctx context.Context, receiver *endpoint) {
 		if data != nil {
 			t.end.net.stragglers.snapshots.Add(1)
 		}
@@ -135,8 +156,24 @@ func (t *transport) requestLater(address string, id raft.ServerID, request any, 
 		case receiver.raft.calls <- rpc:
 		case <-ctx.Done():
 		}
-	})
+	}
+	if isLate {
+		t.end.deliverAfter(t.end.net.drawLateness(), address, string(id), deliver)
+	} else {
+		t.repeats.Store(id, func() { t.end.deliverAfter(repeatDelay, address, string(id), deliver) })
+	}
 	return nil
+}
+
+// repeatSnapshot delivers the kept snapshot of a server again if response acknowledges entries.
+func (t *transport) repeatSnapshot(id raft.ServerID, request, response any) {
+	entries, ok := request.(*raft.AppendEntriesRequest)
+	if !ok || len(entries.Entries) == 0 || !response.(*raft.AppendEntriesResponse).Success {
+		return
+	}
+	if repeat, ok := t.repeats.LoadAndDelete(id); ok {
+		repeat.(func())()
+	}
 }
 
 // copyRequest returns a copy of a request of Raft, whose sender may reuse the original.

@@ -32,6 +32,8 @@ type transport struct {
 	end    *endpoint
 	calls  chan raft.RPC
 	behind sync.Map // of earlyAck: ids of nodes whose log lacks acknowledged entries
+	// repeats has, by server ID, the function that delivers the last snapshot again; see network.repeatsSnapshot.
+	repeats sync.Map
 }
 
 var _ raft.WithPreVote = (*transport)(nil)
@@ -72,14 +74,19 @@ func (t *transport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args
 
 // InstallSnapshot offers a snapshot and sends it, as the transport over TCP does.
 func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	sent, data, err := wire.OfferSnapshot(t.end.options.Load().Offer, id, target, args, data)
+	offer := t.end.options.Load().Offer
+	isRepeated := t.end.net.repeatsSnapshot()
+	if isRepeated {
+		offer = nil
+	}
+	sent, data, err := wire.OfferSnapshot(offer, id, target, args, data)
 	if err != nil {
 		return err
 	}
 	if sent.Size != args.Size {
 		t.end.net.prepared.Add(1)
 	}
-	s := &stream{from: data, end: t.end}
+	s := &stream{from: data, end: t.end, isRepeated: isRepeated}
 	defer s.close() // the receiver may still read after the sender has given up
 	return call(t, id, target, sent, resp, s, installTimeout)
 }
@@ -145,10 +152,8 @@ func callInTurn[T any](
 		}
 	}
 	fate := t.end.net.fateOfRaft(args, peer.address)
-	if fate == late || fate == twice {
-		if err := t.requestLater(peer.address, id, args, data); err != nil {
-			return err
-		}
+	if err := t.keepCopy(fate, peer.address, id, args, data); err != nil {
+		return err
 	}
 	if fate == late {
 		return errReset
@@ -174,6 +179,7 @@ func callInTurn[T any](
 				return err
 			}
 			*resp = *r.Response.(*T)
+			t.repeatSnapshot(id, args, r.Response)
 			return nil
 		case <-peer.dead:
 			return errReset
@@ -193,6 +199,8 @@ func after(d time.Duration) (done chan struct{}, stop func() bool) {
 
 // stream is a snapshot that is being sent to another node.
 type stream struct {
+	isRepeated bool // see network.repeatsSnapshot
+
 	end, to *endpoint
 	mu      sync.Mutex
 	from    io.Reader // under mu; nil after the sender has given up
