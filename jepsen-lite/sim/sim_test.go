@@ -68,17 +68,20 @@ func TestLiveness(t *testing.T) {
 	simulate(t, runs)
 }
 
-// TestLate checks that the fault late still reaches the states for which it exists.
+// TestLate checks that the fault late still reaches the states for which it exists. A run has only a few installs, so it may need several.
 func TestLate(t *testing.T) {
 	sample.Long(t)
-	o := options(sample.Seed(t), "late")
-	var r *Result
-	synctest.Test(t, func(*testing.T) { r = Run(o) })
-	reportInvalid(t, r)
-	for _, total := range []string{lateRequests, preparedSnapshots} {
-		if r.Totals[total] == 0 {
-			t.Errorf("the run had no %s, want some", total)
-		}
+	const maxRuns = 6
+	missing := []string{lateRequests, preparedSnapshots}
+	for i := uint64(0); i < maxRuns && len(missing) > 0; i++ {
+		o := options(sample.Seed(t)+i, "late")
+		var r *Result
+		synctest.Test(t, func(*testing.T) { r = Run(o) })
+		reportInvalid(t, r)
+		missing = slices.DeleteFunc(missing, func(total string) bool { return r.Totals[total] > 0 })
+	}
+	if len(missing) > 0 {
+		t.Errorf("%d runs had no %s, want some", maxRuns, strings.Join(missing, " and no "))
 	}
 }
 
