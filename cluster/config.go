@@ -44,7 +44,7 @@ type Config struct {
 	StallTimeout     time.Duration // a Raft log write that takes longer than this is a fatal error; 0 = 15 s
 
 	SnapshotBytes int64 // maximum bytes of Raft entries written between two snapshots; 0 = 96 MiB
-	TrailingBytes int64 // maximum bytes of entries kept after a snapshot for lagging live followers; a quarter is always kept; 0 = 64 MiB
+	TrailingBytes int64 // bytes of entries kept after a snapshot for lagging live followers (catchup.go); a quarter is always kept; 0 = 64 MiB
 	CacheBytes    int64 // size of the cache of recent Raft entries; 0 = 4 MiB, small because reusing memory is cheaper than growing the heap
 
 	ReleaseSpace func() bool // frees reserved disk space after a write hits a full disk, and reports success; may be nil

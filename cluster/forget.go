@@ -19,6 +19,9 @@ func (n *Node) Forget(ctx context.Context, index uint64) (done, needed bool, err
 	}
 	defer n.gate.leave()
 	lacked := cmp.Or(n.members.Slowest(), math.MaxUint64)
+	if n.installs.sending.Load() > 0 {
+		lacked = 1 // the follower may be too busy with the install to count as live
+	}
 	drop := func() error { return n.dropEntries(max(lacked-1, 1)) } // Raft also sends the term of the preceding entry
 	if err := drop(); err != nil || n.log.Oldest() > index {
 		return err == nil, false, err

@@ -62,13 +62,15 @@ func (n *Node) checkHold() error {
 // OldestEntry returns the lowest index that a file of the Raft log may still have.
 func (n *Node) OldestEntry() uint64 { return n.log.Oldest() }
 
-// ResumeCompaction performs a compaction that was suspended because of Config.DamagedSince, or returns why it still is.
+// ResumeCompaction performs a compaction that was suspended because of Config.DamagedSince, or returns why it still is. It also
+// drops the entries that were kept for a follower's install, once they are no longer needed.
 // Call it periodically, because a node whose disk is full takes no further snapshot.
 func (n *Node) ResumeCompaction(context.Context) error {
 	n.hold.lock <- struct{}{}
 	suspended := !n.hold.since.IsZero()
 	<-n.hold.lock
-	if !suspended {
+	released := n.installs.areActive() && !n.isCatchingUp()
+	if !suspended && !released {
 		return nil
 	}
 	return n.gate.run(func() error {

@@ -23,7 +23,8 @@ import (
 // memHub is a network in memory for nodes that run in a synctest bubble. A node can be cut off, so
 // that no message reaches or leaves it. It can also be frozen, so that messages to it hang.
 type memHub struct {
-	voteDelay atomic.Int64 // nanoseconds that a request for a vote, and the response to a pre-vote, are under way
+	voteDelay    atomic.Int64 // nanoseconds that a request for a vote, and the response to a pre-vote, are under way
+	installDelay atomic.Int64 // the same for a snapshot
 
 	losesElectionRequests atomic.Bool  // TimeoutNow requests get no response
 	losesPreVotesOf       atomic.Value // the ID of a node whose pre-vote requests are lost
@@ -87,6 +88,7 @@ func (t *memTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress
 }
 
 func (t *memTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	time.Sleep(time.Duration(t.hub.installDelay.Load()))
 	err := t.InmemTransport.InstallSnapshot(id, target, args, resp, data)
 	if err == nil && t.hub.losesInstallResponse.Swap(false) {
 		return errors.New("the response was lost")

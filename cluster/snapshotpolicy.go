@@ -70,8 +70,8 @@ func (n *Node) takeSnapshot(ctx context.Context, wanted func() bool) error {
 var errNotConfirmed = errors.New("no leader has been in contact since the start")
 
 // snapshot makes Raft take a snapshot and then compacts the log. It keeps the entries that the slowest live follower
-// lacks, up to Config.TrailingBytes. Raft's TrailingLogs setting is unsuitable, because it counts back from the end of
-// the log, which advances during a snapshot.
+// lacks, up to Config.TrailingBytes, or more after an install (catchup.go). Raft's TrailingLogs setting is unsuitable,
+// because it counts back from the end of the log, which advances during a snapshot.
 func (n *Node) snapshot(ctx context.Context) error {
 	if err := n.snapshots.Acquire(ctx, 1); err != nil {
 		return err
@@ -93,11 +93,6 @@ func (n *Node) snapshot(ctx context.Context) error {
 	return n.dropEntries(n.firstNeeded())
 }
 
-// firstNeeded returns the index of the first entry that followers may still need.
-func (n *Node) firstNeeded() uint64 {
-	return n.log.Sizes.KeepFrom(n.cfg.TrailingBytes, n.members.Slowest())
-}
-
 // dropEntries deletes the Raft entries that precede both keep and the index of the newest snapshot.
 func (n *Node) dropEntries(keep uint64) error {
 	if n.checkHold() != nil {
@@ -117,5 +112,6 @@ func (n *Node) dropEntries(keep uint64) error {
 		return nil
 	}
 	n.logger.Debug("dropping entries of raft's log", "first", first, "last", last)
+	n.log.Sizes.Compacted(last + 1)
 	return n.cache.DeleteRange(first, last)
 }

@@ -234,7 +234,8 @@ func (n *Node) startRaft(_ context.Context, snaps storage.Snapshots) error {
 	votes := wire.NewVoteTransport(n.network.Transport(), n.members, logs, n.noteVote)
 	votes.Unfit = n.health.Unfit
 	transport := &wire.LeaderTransport{
-		Transport: votes, Written: n.log.Written, Replicates: n.replicates, HasSpace: n.members.HasSpace, Commits: &n.commits,
+		Transport: installTransport{Transport: votes, installs: &n.installs},
+		Written:   n.log.Written, Replicates: n.replicates, HasSpace: n.members.HasSpace, Commits: &n.commits,
 		Log: logs, Votes: n.votes, RoundTrips: &n.distance, Unfit: n.health.Unfit, HeartbeatRetry: n.cfg.heartbeatInterval(),
 		IsPlaceholder: storage.IsPlaceholder,
 		Term:          func() uint64 { return n.raft.CurrentTerm() },

@@ -80,7 +80,7 @@ func (c *Config) settings() []setting {
 		{"stream-cache", "SIZE", "memory for recently read streams (default 128MiB, or a fifth of GOMEMLIMIT or of the limit derived from the cgroup; 0 = off)", size(&c.StreamCache, off)},
 		{"snapshot-bytes", "SIZE", "maximum Raft log written between two snapshots (default 96MiB)",
 			size(&c.Cluster.SnapshotBytes, 0)},
-		{"trailing-bytes", "SIZE", "maximum Raft log kept after a snapshot for slow nodes (default 64MiB, 0 = almost none)",
+		{"trailing-bytes", "SIZE", "Raft log kept after a snapshot for slow nodes; more while one copies a snapshot (default 64MiB, 0 = almost none)",
 			size(&c.Cluster.TrailingBytes, minSize)},
 		{"disk-reserve", "SIZE", "space that appends leave free, at most a quarter of the disk (default 512MiB, 0 = only enough to start)",
 			size(&c.DiskReserve, off)},

@@ -306,31 +306,43 @@ func (s *Sizes) add(index uint64, bytes int64) {
 	}
 }
 
-// KeepFrom returns the index of the first entry that compaction must keep. It keeps at least the newest most/4 bytes
+// KeepFrom returns the index of the first entry that compaction must keep. It keeps at least the newest least bytes
 // and at most the newest most bytes, both rounded down to a mark. Within these limits, if needed is not 0, it keeps
-// entries from needed-1, whose term Raft sends along with entry needed. It discards the marks that are beyond the upper
-// limit.
-func (s *Sizes) KeepFrom(most int64, needed uint64) uint64 {
+// entries from needed-1, whose term Raft sends along with entry needed.
+func (s *Sizes) KeepFrom(least, most int64, needed uint64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	drop := 0
-	for drop < len(s.marks) && s.total-s.marks[drop].total > most {
-		drop++
-	}
-	s.marks = append(s.marks[:0], s.marks[drop:]...)
-
 	keep := 0
-	for keep < len(s.marks) && s.total-s.marks[keep].total > most/4 {
-		wouldDropNeeded := needed > 0 && keep+1 < len(s.marks) && s.marks[keep+1].index >= needed
-		if wouldDropNeeded {
+	for s.markAt(keep).total < s.total-most {
+		keep++
+	}
+	for s.markAt(keep).total < s.total-least {
+		if needed > 0 && s.markAt(keep+1).index >= needed {
 			break
 		}
 		keep++
 	}
-	if keep == len(s.marks) {
-		return s.last + 1
+	return s.markAt(keep).index
+}
+
+// markAt returns the mark with a number, or one for the end of the log if there are fewer. The caller must hold mu.
+func (s *Sizes) markAt(i int) mark {
+	if i < len(s.marks) {
+		return s.marks[i]
 	}
-	return s.marks[keep].index
+	return mark{s.last + 1, s.total}
+}
+
+// Compacted discards the marks that the entries from first on do not need. It retains the last one before them, because
+// a later KeepFrom with higher limits may keep all of these entries.
+func (s *Sizes) Compacted(first uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	drop := 0
+	for drop+1 < len(s.marks) && s.marks[drop+1].index <= first {
+		drop++
+	}
+	s.marks = append(s.marks[:0], s.marks[drop:]...)
 }
 
 // Total returns the size of the entries that the log had at startup or has received since.

@@ -249,13 +249,14 @@ func TestLogSizes(t *testing.T) {
 		t.Errorf("pending after a snapshot that failed %d, want %d", got, want)
 	}
 	for _, limit := range []int64{1 << 40, 4 * markBytes, markBytes, 10} {
-		n := 141 - s.KeepFrom(limit, 1)
+		n := 141 - s.KeepFrom(limit/4, limit, 1)
 		if bytes := int64(n) * markBytes / 2; bytes > limit+markBytes/2 {
 			t.Errorf("%d entries for at most %d bytes", n, limit)
 		}
 	}
-	if n := 141 - s.KeepFrom(4*markBytes, 1); n > 2 {
-		t.Errorf("%d entries after all but the last were given up", n)
+	s.Compacted(131)
+	if got := s.KeepFrom(0, 1<<40, 1); got != 130 {
+		t.Errorf("entries are kept from %d on after a compaction up to 131, want the mark before that, 130", got)
 	}
 	s = Sizes{Full: make(chan struct{}, 1)}
 	for i := range 40 {
@@ -264,13 +265,12 @@ func TestLogSizes(t *testing.T) {
 	for i := range 5 { // the last entries are replaced
 		s.add(uint64(110+i), markBytes)
 	}
-	if got := s.KeepFrom(1<<40, 1); got != 100 {
+	if got := s.KeepFrom(0, 1<<40, 1); got != 100 {
 		t.Errorf("entries are kept from %d on after a rewrite, want 100", got)
 	}
 }
 
-// Compaction always keeps a quarter of the size limit for trailing Raft entries. It keeps more if a follower needs them, up to
-// the limit.
+// Compaction always keeps some trailing Raft entries. It keeps more if a follower needs them, up to the limit.
 func TestLogSizes_KeepsWhatAFollowerNeeds(t *testing.T) {
 	for _, c := range []struct {
 		needed uint64
@@ -281,9 +281,20 @@ func TestLogSizes_KeepsWhatAFollowerNeeds(t *testing.T) {
 		for i := range 100 {
 			s.add(uint64(100+i), markBytes)
 		}
-		if got := 200 - s.KeepFrom(20*markBytes, c.needed); got < c.least || got > c.most {
+		if got := 200 - s.KeepFrom(5*markBytes, 20*markBytes, c.needed); got < c.least || got > c.most {
 			t.Errorf("%d entries kept when %d is needed, want %d to %d", got, c.needed, c.least, c.most)
 		}
+	}
+}
+
+// The entries after the last mark are kept too if a follower needs them, although they exceed the lower limit.
+func TestLogSizes_KeepsNeededAfterLastMark(t *testing.T) {
+	s := Sizes{Full: make(chan struct{}, 1)}
+	for i := range 4 {
+		s.add(uint64(100+i), markBytes/4)
+	}
+	if got := s.KeepFrom(1, markBytes, 103); got != 100 {
+		t.Errorf("entries are kept from %d on when 103 is needed, want 100", got)
 	}
 }
 
