@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -207,5 +208,48 @@ func TestVerify_DetectsTampering(t *testing.T) {
 				t.Errorf("asked again it exits with %d", again)
 			}
 		})
+	}
+}
+
+// An auditor saves the JSON output or only its head, and passes that file and the keys to a later run on another machine.
+func TestVerify_SavedHead(t *testing.T) {
+	all := newTreeCluster(t, 40)
+	verify := func(args ...string) string {
+		var out, errs bytes.Buffer
+		args = append([]string{"verify", "--known", filepath.Join(t.TempDir(), "known.json"), "--node", all[0].url, "--events", "0"}, args...)
+		code := cli.Report(run(t.Context(), args, strings.NewReader(""), &out, &errs), &errs)
+		if code != 0 {
+			return out.String() + errs.String()
+		}
+		return out.String()
+	}
+	save := func(content string) string {
+		file := filepath.Join(t.TempDir(), "saved")
+		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return file
+	}
+	response := httptest.NewRecorder()
+	all[0].ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/v1/keys", nil))
+	keys := save(response.Body.String())
+	output := verify("-o", "json")
+	var saved struct {
+		Head string `json:"head"`
+	}
+	if err := json.Unmarshal([]byte(output), &saved); err != nil {
+		t.Fatalf("the output %q is not JSON: %v", output, err)
+	}
+
+	for _, want := range []string{"verdict: nothing was changed", "the first 40 events are not proved to be unchanged"} {
+		for _, content := range []string{output, saved.Head} {
+			if said := verify("--head", save(content), "--keys", keys, "-o", "text"); !strings.Contains(said, want) {
+				t.Errorf("with the file %q, the output is %q, want %q", content, said, want)
+			}
+		}
+		for _, n := range all {
+			n.events[16] = "forged"
+			n.grow(50)
+		}
 	}
 }

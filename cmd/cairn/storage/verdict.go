@@ -3,6 +3,7 @@ package storage
 import (
 	"cmp"
 	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -72,7 +73,7 @@ func (v *verdict) setAncestors(ancestors []event.Ancestor) {
 	}
 }
 
-// addHead reads a file with a signed head to compare the log with.
+// addHead reads a signed head to compare the log with. The file has only that head, or the JSON of an earlier verdict.
 func (v *verdict) addHead(fs vfs.FS, file string) error {
 	f, err := fs.Open(file)
 	if err != nil {
@@ -81,6 +82,10 @@ func (v *verdict) addHead(fs vfs.FS, file string) error {
 	head, err := io.ReadAll(f)
 	if err = errors.Join(err, f.Close()); err != nil {
 		return err
+	}
+	var saved verdict
+	if json.Unmarshal(head, &saved) == nil && saved.Head != "" {
+		head = []byte(saved.Head)
 	}
 	if _, err := proof.Unsigned(head); err != nil {
 		return fmt.Errorf("%s is not a signed head: %w", file, err)
