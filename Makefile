@@ -227,7 +227,7 @@ sim: ## simulate failures of SEEDS clusters in virtual time, starting at seed SE
 	go test -vet=off -ldflags=-s -c -o bin/sim.test ./jepsen-lite/sim
 	cd jepsen-lite/sim && GOGC=400 GOMEMLIMIT=2GiB ../../bin/sim.test -test.run '^Test(Sim|Liveness)$$' -test.timeout $$((10 + $(SEEDS) / 4))m -seed $(SEED) -seeds $(SEEDS) $(SIMFLAGS)
 
-torture: build ## run all fault tests with fresh seeds for MINUTES (default 60), and print how to repeat each failure
+torture: build ## run all fault tests with fresh seeds for at least MINUTES (default 60), and print how to repeat each failure
 	@scripts/torture.sh '$(MINUTES)' '$(RELEASE)' $(ROUNDS)
 
 kubernetes: build ## run the commands of docs/kubernetes.md on a local Kubernetes cluster, as root; required before a release

@@ -28,12 +28,13 @@ import (
 	"cairn/jepsen-lite/workload"
 )
 
-// These sizes make nodes roll segments, write savepoints, and take and install snapshots within seconds.
+// These sizes make nodes roll segments, write savepoints, and take and install snapshots within seconds. A leader keeps 16 times
+// trailingBytes for a follower that installs a snapshot, which must cover what the workloads write meanwhile.
 const (
 	segmentSize    = "256KiB"
 	savepointBytes = "128KiB"
 	snapshotBytes  = "512KiB"
-	trailingBytes  = "128KiB"
+	trailingBytes  = "1MiB"
 )
 
 // scrubRate applies in runs with the damage nemesis, which waits for a whole pass of the scrubber. At the default rate, a

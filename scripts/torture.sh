@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs the fault tests with fresh seeds: `make torture`. Usage: scripts/torture.sh MINUTES RELEASE [ROUND…]
-# RELEASE is the commit, or the cairn-node binary, to upgrade from. The rounds repeat until the time is up, and the last
-# one finishes. Exit status: 0 = valid, 1 = a round failed, 2 = bad arguments, 4 = no round was conclusive.
+# RELEASE is the commit, or the cairn-node binary, to upgrade from. Every round runs at least once. They repeat until
+# the time is up, and the last one finishes. Exit status: 0 = valid, 1 = a round failed, 2 = bad arguments, 4 = no round was conclusive.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -19,7 +19,8 @@ minutes=$1 release=$2
 
 # plan ROUND SEED REPORT sets command.
 plan() {
-  local real=(go run ./jepsen-lite -seed "$2" -out "$3" -nodes $(($2 % 3 ? 3 : 5))) sim=(make sim "SEED=$2") bugs
+  local nodes=$(($2 % 3 ? 3 : 5))
+  local real=(go run ./jepsen-lite -seed "$2" -out "$3" -nodes "$nodes") sim=(make sim "SEED=$2") bugs
   real+=(-round-trip "$(($2 % 2 * 10))ms")
   local slow=(leader-{stalled-apply,slow-apply,loss-10,loss-30,flapping,throttled} follower-loss-20 all-disks-slow)
   case $1 in
@@ -27,7 +28,7 @@ plan() {
     upgrade) command=("${real[@]}" -nemesis 'upgrade,kill,partition' -upgrade-from "$release" -time 1m) ;;
     skip-releases) command=("${real[@]}" -nemesis 'upgrade,kill,partition' -upgrade-from "$oldest" -time 1m) ;;
     recover) command=("${real[@]}" -nemesis 'recover,power,partition' -standby -time 45s) ;;
-    all) command=("${real[@]}" -nemesis all -time 3m) ;;
+    all) command=("${real[@]}" -nemesis all -time 3m -rate $((600 / nodes))) ;; # on two cores, five nodes barely catch up at the default rate
     zones) command=("${real[@]}" -nodes 3 -round-trip 40ms -workload 'append,retry,readback,erasure,session' -nemesis 'full,partition,pause' -time 75s) ;;
     late-raft) command=("${real[@]}" -nemesis 'late-raft,kill,membership' -time 90s) ;;
     late-calls) command=(env "TEST_SEED=$2" TEST_FULL=1 go test -vet=off -ldflags=-s -count=1 ./jepsen-lite/latecalls) ;;
@@ -39,7 +40,7 @@ plan() {
     slow) command=("${real[@]}" -workload 'append,erasure' -nemesis none -time 20s -partial "${slow[$2 % ${#slow[@]}]}") ;;
     erasure) command=("${sim[@]}" SEEDS=12 SIMFLAGS=-test.run=TestErasure) ;;
     sim) command=("${sim[@]}" SEEDS=16) ;;
-    models) command=(make models "SEED=$2" SEEDS=1500 "VOTERS=$(($2 % 3 ? 3 : 5))") ;;
+    models) command=(make models "SEED=$2" "SEEDS=$((nodes == 3 ? 1500 : 500))" "VOTERS=$nodes") ;; # five voters are slower
     amnesia | overstay | late) command=("${sim[@]}" SEEDS=4 "SIMFLAGS=-fault=$1") ;;
     bug)
       mapfile -t bugs < <(bin/jepsen-lite -bug list | cut -d ' ' -f 1)
@@ -53,7 +54,7 @@ out=torture-report/$(date +%F-%H%M%S)
 mkdir -p "$out"
 valid=0 unclear=0 failures=() SECONDS=0
 trap 'minutes=0' INT
-for ((i = 0; SECONDS < 60 * minutes; i++)); do
+for ((i = 0; minutes > 0 && (i < ${#rounds[@]} || SECONDS < 60 * minutes); i++)); do
   round=${rounds[i % ${#rounds[@]}]} seed=$((RANDOM * 32768 + RANDOM + 1)) begun=$SECONDS status=0
   report=$out/$round-$seed
   plan "$round" "$seed" "$report"
@@ -77,7 +78,7 @@ for ((i = 0; SECONDS < 60 * minutes; i++)); do
   printf '%4d s  %s\n' $((SECONDS - begun)) "$verdict"
 done
 
-[ "$i" -ge ${#rounds[@]} ] || echo "not run for lack of time: ROUNDS='${rounds[*]:i}'"
+[ "$i" -ge ${#rounds[@]} ] || echo "not run: ROUNDS='${rounds[*]:i}'"
 echo "$valid valid, $unclear unclear, ${#failures[@]} failed"
 if [ ${#failures[@]} != 0 ]; then
   printf 'repeat with: %s\n' "${failures[@]}"
