@@ -174,7 +174,8 @@ func TestParse_Rejects(t *testing.T) {
 // Small and large objects are sorted in different ways.
 func TestParse_SortsMembers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		numbers := rapid.SliceOfNDistinct(rapid.IntRange(100, 999), 1, 40, rapid.ID).Draw(t, "numbers")
+		size := rapid.IntRange(1, 40).Draw(t, "size") // rapid prefers short slices, and large objects are sorted differently
+		numbers := rapid.SliceOfNDistinct(rapid.IntRange(100, 999), size, size, rapid.ID).Draw(t, "numbers")
 		object := func(numbers []int) string {
 			var members []string
 			for _, n := range numbers {
