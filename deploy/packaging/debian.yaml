@@ -9,8 +9,9 @@ maintainer: The Cairn authors <cairn@localhost>
 description: |
   Replicated event store
   Programs append events over HTTP, and every node applies them in the same order.
-  The package contains the command line and a service for a node. Start the service
-  when you have configured it.
+  The package contains the command line and a service for a node. Configure the
+  node in /etc/cairn/node.env, and start the service cairn-node. The manual is in
+  /usr/share/doc/cairn/docs.
 license: Apache-2.0
 scripts:
   postinstall: ${SOURCE}/deploy/packaging/systemd/postinstall.sh
