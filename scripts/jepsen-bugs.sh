@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the mistakes of jepsen-lite/mistakes into the nodes, one after the other, and
-# checks that the run is called invalid. Takes a quarter of an hour.
+# checks that the run is called invalid. Most mistakes take under a minute, and a few take several.
 # Arguments: names of mistakes, to try only these. With -test, it tries only those that a model or a directed test must find,
 # which takes a minute.
 set -euo pipefail

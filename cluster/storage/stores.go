@@ -23,7 +23,8 @@ import (
 
 const (
 	// FileBytes is the size of one Raft log file. Besides the retained entries, the log uses up to two files: the
-	// partly compacted oldest and the preallocated newest. With the defaults of cluster.Config, the total is 224 MiB.
+	// partly compacted oldest and the preallocated newest. With the defaults of cluster.Config, the total is 224 MiB,
+	// unless the leader keeps more for a follower that installs a snapshot.
 	FileBytes = 32 << 20
 	// lockTimeout is how long Open waits for another process to release the stable store's file lock.
 	lockTimeout = time.Second
