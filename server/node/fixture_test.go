@@ -91,6 +91,7 @@ func TestFixture_New(t *testing.T) {
 		case 21:
 			version12InFixture(t, n, "early_")
 			version13InFixture(t, n, "early_")
+			consentInFixture(t, n, "early_")
 		case 22:
 			keepRowsInFixture(t, n)
 			correctInFixture(t, n)
@@ -131,6 +132,7 @@ func TestFixture_New(t *testing.T) {
 		case 39:
 			version12InFixture(t, n, "late_")
 			version13InFixture(t, n, "late_")
+			consentInFixture(t, n, "late_")
 			retryInFixture(t, n)
 		case 30:
 			if err := n.Cluster().Snapshot(t.Context()); err != nil {
@@ -660,6 +662,7 @@ func openFixture(t *testing.T, dir string, golden, rows []byte) {
 	wantVersion11(t, n, golden)
 	wantVersion12(t, n, golden)
 	wantVersion13(t, n, golden)
+	wantConsent(t, n, golden)
 	v := n.Machine().View(0)
 	head, err := v.Head("account-3")
 	v.Close()
