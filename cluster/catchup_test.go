@@ -130,8 +130,12 @@ func TestCatchUp_SilentFollower(t *testing.T) {
 		c.reported = silent
 		c.appendFor(t, 4*time.Second)
 		n := c.nodes[c.leader]
-		if done, needed, err := n.Forget(t.Context(), n.raft.LastIndex()); done || err != nil {
-			t.Errorf("during the install, Forget returns done %v, needed %v and %v, want it to wait", done, needed, err)
+		index := n.raft.LastIndex()
+		if _, _, err := n.Forget(t.Context(), index); err != nil { // the first call takes a snapshot
+			t.Fatal(err)
+		}
+		if done, needed, err := n.Forget(t.Context(), index); done || !needed || err != nil {
+			t.Errorf("during the install, Forget returns done %v, needed %v and %v, want it to report the entries as needed", done, needed, err)
 		}
 		c.hub.holdEntries(nodeID(c.behind))
 		c.appendFor(t, 6*time.Second)
