@@ -183,6 +183,12 @@ func TestMeaning(t *testing.T) {
 				delete(h.Nodes[i].Worked, "installs")
 			}
 		}, "no node had any installs"},
+		{"late messages without installs", func(h *history.History) {
+			h.Nemeses = []string{"late-raft"}
+			for i := range h.Nodes {
+				delete(h.Nodes[i].Worked, "installs")
+			}
+		}, "no node had any installs"},
 	})
 	h := good()
 	if v := meaning.run(newEvidence(h), Options{}); v.Valid {

@@ -48,7 +48,7 @@ func checkMeaning(v *evidence, o Options, verdict *Verdict) {
 			sum += v.h.Nodes[i].Worked[counter]
 		}
 		_, upgraded := v.upgraded(event.ClusterVersionPacked)
-		mayInstall := v.h.Nemeses == nil || slices.Contains(v.h.Nemeses, "install")
+		mayInstall := v.h.Nemeses == nil || slices.Contains(v.h.Nemeses, "install") || slices.Contains(v.h.Nemeses, "late-raft")
 		exempt := counter == "installs" && !mayInstall || counter == "packing" && upgraded
 		if sum <= 0 && !exempt {
 			verdict.undecided("no node had any %s", counter)
