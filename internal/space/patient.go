@@ -153,8 +153,12 @@ func (f patientFile) WriteAt(p []byte, off int64) (n int, err error) {
 	return n, err
 }
 
-// Preallocate ignores disk-full errors, because the subsequent writes wait for space.
+// Preallocate does nothing unless the space is spare, because the file may never need it. It also ignores disk-full errors.
+// In both cases, the subsequent writes wait for space.
 func (f patientFile) Preallocate(off, length int64) error {
+	if length > f.disk.Room().Spare() {
+		return nil
+	}
 	if err := f.File.Preallocate(off, length); !IsFull(err) {
 		return err
 	}

@@ -275,3 +275,29 @@ func TestRoom_Current(t *testing.T) {
 		t.Errorf("after another program has filled it: %+v", r)
 	}
 }
+
+// Pebble preallocates 18 MiB for a log that may get one small record. That must not stop appends, or fill a disk that is low.
+func TestDisk_PreallocationLeavesReserve(t *testing.T) {
+	for free, want := range map[int64]bool{300 * mib: true, 110 * mib: true, 100 * mib: false, 40 * mib: false} {
+		mem := vfs.NewMem()
+		mem.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: uint64(free), TotalBytes: 400 * mib})
+		allocated := false
+		fs := errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			allocated = allocated || op.Kind == errorfs.OpFilePreallocate && op.Path == "log"
+			return nil
+		}))
+		d := Open(Options{FS: fs, Dir: "data", Reserve: 512 * mib, Logger: slog.New(slog.DiscardHandler)})
+		d.check() // the reserve is 100 MiB, and the ballast adds 25 MiB to the free space
+
+		f, err := d.FS().Create("log", vfs.WriteCategoryUnspecified)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(f.Preallocate(0, 18*mib), f.Close()); err != nil {
+			t.Fatal(err)
+		}
+		if allocated != want {
+			t.Errorf("with %+v, the file was preallocated: %v, want %v", d.Room(), allocated, want)
+		}
+	}
+}
