@@ -339,9 +339,12 @@ func deleteInFixture(t *testing.T, n *node.Node) {
 }
 
 // startFixture starts a node with small segments and frequent durable checkpoints.
-func startFixture(t *testing.T, dir string) *node.Node {
+func startFixture(t *testing.T, dir string, changes ...func(*node.Options)) *node.Node {
 	t.Helper()
 	o := options(t, dir)
+	for _, change := range changes {
+		change(&o)
+	}
 	o.SavepointBytes, o.Cluster.SegmentSize = 16<<10, 4<<10
 	var err error
 	if o.Listener, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
@@ -643,7 +646,9 @@ func openFixture(t *testing.T, dir string, golden, rows []byte) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	n := startFixture(t, dir)
+	// The leader erases retained fields that no projection has read for half of this deadline. That would change the events
+	// while they are being compared.
+	n := startFixture(t, dir, func(o *node.Options) { o.WipeDeadline = 250 * 365 * 24 * time.Hour })
 	count := uint64(bytes.Count(golden, []byte("\n")))
 	if err := n.Machine().WaitPosition(ctx, count); err != nil {
 		t.Fatal(err)
