@@ -58,7 +58,12 @@ export function given(model, history) {
                 const wanted = writesOf(expected);
                 for (const second of [false, true]) {
                     const outcome = await run(decide, new Fold(model), second);
-                    assert.deepEqual(comparable(outcome(), wanted, stream), comparable(wanted, wanted, stream), second ? impure : undefined);
+                    const actual = comparable(outcome(), wanted, stream);
+                    // Node.js rejects an undefined message.
+                    if (second)
+                        assert.deepEqual(actual, comparable(wanted, wanted, stream), impure);
+                    else
+                        assert.deepEqual(actual, comparable(wanted, wanted, stream));
                 }
             },
             async thenThrows(expected) {
