@@ -131,7 +131,7 @@ export async function decide<E extends AnyEvent, S>(
   const queued = new QueuePlace(cluster.turns);
   let outcome: Outcome | undefined;
   try {
-    for (let conflicts = 0; ; ) {
+    for (let conflicts = 0; ;) {
       const begun = performance.now();
       if ((await source.refresh(!outcome)) || !outcome) {
         tried++;

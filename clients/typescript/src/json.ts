@@ -10,7 +10,7 @@ const marked = new RegExp(`"${mark}(-?\\d+)"`, "g");
 
 /** Reports whether the text has 16 consecutive digits. It skips ahead after each non-digit, so it beats a regular expression. */
 function hasSixteenDigits(text: string): boolean {
-  for (let end = 15, at = end; end < text.length; ) {
+  for (let end = 15, at = end; end < text.length;) {
     const code = text.charCodeAt(at);
     if (code < 0x30 || code > 0x39) {
       end = at + 16;

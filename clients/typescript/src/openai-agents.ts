@@ -169,7 +169,7 @@ export class CairnSession implements RunContextAwareSession, SessionHistoryTrans
     const isOwn = ({ data }: Recorded) => data?.key === this.#key;
     const stored = await this.#last(Infinity);
     let changed = stored.changed;
-    for (let oldest = changed.at(-1); oldest?.type === "SessionCleared" && isOwn(oldest); ) {
+    for (let oldest = changed.at(-1); oldest?.type === "SessionCleared" && isOwn(oldest);) {
       const more = (await this.#last(Infinity, Infinity, oldest.version)).changed;
       changed = changed.concat(more);
       oldest = more.at(-1);

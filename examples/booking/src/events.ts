@@ -1,18 +1,15 @@
 // Generated from events.yaml by 'npm run types'.
 
 export interface EventData {
-  AppointmentBooked: AppointmentBooked;
-  AppointmentMoved: AppointmentMoved;
-  ReminderDue: ReminderDue;
+  AppointmentBooked: AppointmentBookedSchema;
+  AppointmentMoved: AppointmentMovedSchema;
+  ReminderDue: AppointmentMovedSchema;
 }
-export interface AppointmentBooked {
+export interface AppointmentBookedSchema {
   patient: string;
   name: string;
   slot: string;
 }
-export interface AppointmentMoved {
-  slot: string;
-}
-export interface ReminderDue {
+export interface AppointmentMovedSchema {
   slot: string;
 }

@@ -148,7 +148,7 @@ export const cursorOf = (next) => new URLSearchParams(next.split("?")[1]).get("a
 export async function wholeList(member, read) {
   const all = [];
   try {
-    for (let after; ; ) {
+    for (let after; ;) {
       const page = await read({ after, limit: 10000 });
       all.push(...(page[member] ?? []));
       if (!page.next) return all;

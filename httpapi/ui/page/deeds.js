@@ -88,7 +88,7 @@ async function withAuthors(events, signal) {
   for (const live of activations) {
     const { release } = live.data;
     const { by } = byPosition.get(release) ?? (await ask(path`/v1/events/${release}`, { query: local, signal }));
-    for (let event = live; by; ) {
+    for (let event = live; by;) {
       event.by ??= by;
       const previous = byPosition.get(event.position - 1);
       if (previous?.type !== "schema-registered" || previous.time !== live.time) break;

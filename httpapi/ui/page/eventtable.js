@@ -59,7 +59,7 @@ export function eventTable({ root, place, signal, who, title }) {
 async function read(filter, signal, progress) {
   /** @type {Event[]} */
   const events = [];
-  for (let [before, bytes] = ["", 0]; ; ) {
+  for (let [before, bytes] = ["", 0]; ;) {
     progress(events.length);
     const query = { system: "false", ...filter, order: "desc", before, limit: 1000, consistency: "local" };
     const { text } = await send("/v1/events", { query, signal });

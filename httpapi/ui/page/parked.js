@@ -45,7 +45,7 @@ export const decide = (group, what, positions) =>
  * @param {(positions: number[]) => void} [decided] receives the positions of each page
  */
 export async function decideAll({ group, cause, events, last = "" }, what, decided) {
-  for (let after = 0, left = events, isMore = true; isMore && left > 0; ) {
+  for (let after = 0, left = events, isMore = true; isMore && left > 0;) {
     const { parked, more } = await parkedOf(group, { cause, after });
     const counted = parked.filter(({ time }) => !isAfter(time, last)).slice(0, left);
     const positions = counted.map(({ position }) => position);

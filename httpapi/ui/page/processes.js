@@ -108,7 +108,7 @@ export async function processesOf({ name, key = "", unattended, paused, held, pa
    */
   const events = async (what) => {
     const all = [];
-    for (let after; ; ) {
+    for (let after; ;) {
       const page = await read(`${path`/v1/groups/${name}`}/${what}`, { after, limit: 1000 });
       all.push(...(page[what] ?? []));
       if (what === "parked") hasAllParked = "parked" in page && !page.next;

@@ -70,7 +70,7 @@ class Retrying {
   /** Fetches event states in batches until a batch shows no progress or the time budget is spent. @param {AbortSignal} signal */
   async look(signal) {
     const end = Date.now() + patience;
-    for (let isDone = true; isDone && Date.now() < end; ) {
+    for (let isDone = true; isDone && Date.now() < end;) {
       const asked = this.left.splice(0, atOnce);
       /** @type {string[]} */
       let states = [];

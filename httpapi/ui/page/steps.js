@@ -96,7 +96,7 @@ export async function ofRow(projection, key, until, most, signal) {
 async function between(row, begin, end, signal) {
   /** @type {Step[]} */
   const steps = [];
-  for (let after = begin; after !== undefined; ) {
+  for (let after = begin; after !== undefined;) {
     const query = { after, limit: 1000, preview, consistency: "local" };
     const { history, next } = await ask(`${row}/history`, { query, signal });
     steps.push(...history.filter((/** @type {Step} */ step) => step.position <= end));

@@ -140,14 +140,14 @@ test("thousands of events with one reason are handed out again by one click", as
     const events = Array.from({ length: 100 }, (_, i) => ({ stream: `invoice-${n + i}`, type: "Invoiced", data: {} }));
     await ui.ask("/v1/append", { events });
   }
-  for (let parked = 0; parked < many; ) parked += await park("invoices", "the printer is out of paper", 100);
+  for (let parked = 0; parked < many;) parked += await park("invoices", "the printer is out of paper", 100);
   const page = await ui.open("#/work");
   await page.getByRole("button", { name: /^Retry 2,300 invoices/ }).click();
   const going = page.getByRole("listitem").filter({ hasText: "invoices: retrying 2,300 events" });
   await going.getByText("0 of 2,300 done.").waitFor();
   await page.getByRole("listitem").filter({ hasText: "invoices: 2,300 events" }).waitFor({ state: "detached" });
   await page.waitForFunction(async () => (await (await fetch("/v1/groups/invoices")).json()).parked === 0);
-  for (let n = 0; n < many; ) n += await settle("invoices", { result: "done" }, 100);
+  for (let n = 0; n < many;) n += await settle("invoices", { result: "done" }, 100);
   await going.waitFor({ state: "detached" });
   await ui.needs(page, 1);
 });
