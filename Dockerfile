@@ -1,6 +1,6 @@
 # The image cairn: two static programs and their licences. `docker compose up` builds it, and so does `make image`.
 # This line also pins the Go of `make dist`.
-FROM golang:1.26.12 AS build
+FROM golang:1.27.5 AS build
 WORKDIR /src
 COPY . .
 # Left empty, the programs have the version of internal/version.

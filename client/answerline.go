@@ -2,10 +2,9 @@ package client
 
 import (
 	"bytes"
+	"encoding/json/v2"
 	"fmt"
 	"time"
-
-	"github.com/go-json-experiment/json"
 )
 
 // lineAnswer is a node's response to one NDJSON request line. On a shared connection it carries the number of that

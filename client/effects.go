@@ -2,9 +2,8 @@ package client
 
 import (
 	"context"
+	"encoding/json/jsontext"
 	"fmt"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/client/api"
 )

@@ -2,11 +2,10 @@ package client
 
 import (
 	"context"
+	"encoding/json/jsontext"
 	"fmt"
 	"net/url"
 	"strconv"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/client/api"
 	"cairn/event"

@@ -2,9 +2,8 @@ package client
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"math"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/event"
 )

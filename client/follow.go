@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -13,8 +14,6 @@ import (
 	"reflect"
 	"strconv"
 	"time"
-
-	"github.com/go-json-experiment/json"
 
 	"cairn/event"
 	"cairn/event/appendjson"

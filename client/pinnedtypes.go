@@ -2,12 +2,11 @@ package client
 
 import (
 	"cmp"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json"
 
 	"cairn/client/api"
 	"cairn/event"

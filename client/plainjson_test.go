@@ -3,11 +3,10 @@ package client
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"math/rand/v2"
 	"slices"
 	"testing"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 var plainValues = []string{`{"a":[1,{"b":"}"}],"b":true,"ab":{"a":null,"b":-0.5}}`, `["größer 😀 0123456789\n\"",10.25,false,{},[]]`, `"01234567\\"`, `-10`}

@@ -2,10 +2,9 @@ package client
 
 import (
 	"context"
+	"encoding/json/v2"
 	"fmt"
 	"strings"
-
-	"github.com/go-json-experiment/json"
 )
 
 // ProcessStatus is the status of an unfinished workflow instance.

@@ -1,6 +1,6 @@
 package client
 
-import "github.com/go-json-experiment/json"
+import "encoding/json/v2"
 
 // rowPageForm is the JSON encoding of a RowPage.
 type rowPageForm struct {

@@ -1,10 +1,9 @@
 package client
 
 import (
+	"encoding/json/v2"
 	"reflect"
 	"testing"
-
-	"github.com/go-json-experiment/json"
 )
 
 const healthyRowPage = `{"rows":[{"key":"größe","state":{"n":[1,-2.5,null],"t":"a\nb"},"events":2,"position":7},` +

@@ -2,14 +2,13 @@ package client
 
 import (
 	"context"
+	"encoding/json/jsontext"
 	"fmt"
 	"maps"
 	"net/http"
 	"reflect"
 	"slices"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/event"
 	"cairn/event/appendjson"

@@ -2,12 +2,11 @@ package event
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"io"
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // SameContent reports whether two events are semantically equal, for deduplication. It ignores the order of JSON fields

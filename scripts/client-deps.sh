@@ -8,7 +8,6 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 public=(./client ./client/cairntest ./client/process ./event)
 allowed=(
-  github.com/go-json-experiment/json
   github.com/google/uuid
   golang.org/x/sync
   golang.org/x/sys   # tests only

@@ -15,7 +15,7 @@ jobs:
     # .ci/run installs its other tools from Debian's packages, which requires root.
     # The fault tests need namespaces, FUSE and loop devices, which only a privileged container has.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --init --privileged
     timeout-minutes: 90
     steps:
@@ -25,7 +25,7 @@ jobs:
         persist-credentials: false
     - uses: actions/setup-node@v7
       with:
-        node-version: 24
+        node-version: 26
     # The scripts install Helm, ruff, mdBook and the Python environments with it.
     - uses: mamba-org/setup-micromamba@v3
       with:

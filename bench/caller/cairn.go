@@ -2,11 +2,10 @@ package main
 
 import (
 	"context"
+	"encoding/json/v2"
 	"fmt"
 	"os"
 	"reflect"
-
-	"github.com/go-json-experiment/json"
 
 	"cairn/bench/shop"
 	"cairn/bench/turn"

@@ -1,6 +1,6 @@
 package api
 
-import "github.com/go-json-experiment/json/jsontext"
+import "encoding/json/jsontext"
 
 // ReleaseComparison describes how a release would change the rows of projections.
 type ReleaseComparison struct {

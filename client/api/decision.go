@@ -1,6 +1,6 @@
 package api
 
-import "github.com/go-json-experiment/json/jsontext"
+import "encoding/json/jsontext"
 
 // DecisionSummary describes what an event was decided on, and what has happened to that since.
 type DecisionSummary struct {

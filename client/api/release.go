@@ -1,6 +1,6 @@
 package api
 
-import "github.com/go-json-experiment/json/jsontext"
+import "encoding/json/jsontext"
 
 // Release is a set of definitions that belong together.
 type Release struct {

@@ -2,10 +2,9 @@ package process
 
 import (
 	"context"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
-
-	"github.com/go-json-experiment/json"
 
 	"cairn/client"
 	"cairn/client/api"

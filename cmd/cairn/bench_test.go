@@ -1,14 +1,13 @@
 package main
 
 import (
+	"encoding/json/v2"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/go-json-experiment/json"
 
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/cluster"

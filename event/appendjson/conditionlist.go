@@ -1,7 +1,7 @@
 package appendjson
 
 import (
-	"github.com/go-json-experiment/json/jsontext"
+	"encoding/json/jsontext"
 
 	"cairn/event"
 )

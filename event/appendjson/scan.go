@@ -2,9 +2,8 @@ package appendjson
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"fmt"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/event"
 )

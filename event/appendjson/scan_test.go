@@ -2,10 +2,9 @@ package appendjson
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"strings"
 	"testing"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // valueEnd finds the end of every valid JSON value, regardless of what follows it.

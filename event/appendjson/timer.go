@@ -1,9 +1,8 @@
 package appendjson
 
 import (
+	"encoding/json/jsontext"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/event"
 )

@@ -2,12 +2,11 @@ package cloudevent
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"maps"
 	"mime"
 	"strings"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/event"
 )

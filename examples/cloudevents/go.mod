@@ -1,6 +1,6 @@
 module cairn/examples/cloudevents
 
-go 1.26.0
+go 1.27.0
 
 require (
 	cairn v0.0.0

@@ -1,10 +1,10 @@
 module cairn/examples/openapi
 
-go 1.26.0
+go 1.27.0
 
 require (
 	cairn v0.0.0
-	github.com/oapi-codegen/runtime v1.10.0
+	github.com/oapi-codegen/runtime v1.11.1
 	go.yaml.in/yaml/v3 v3.0.6
 )
 

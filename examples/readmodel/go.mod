@@ -1,6 +1,6 @@
 module cairn/examples/readmodel
 
-go 1.26.0
+go 1.27.0
 
 require (
 	cairn v0.0.0
@@ -9,7 +9,6 @@ require (
 
 require (
 	github.com/dustin/go-humanize v1.1.0 // indirect
-	github.com/go-json-experiment/json v1.27.2 // indirect
 	github.com/google/uuid v1.6.0 // indirect
 	github.com/mattn/go-isatty v0.0.24 // indirect
 	github.com/ncruces/go-strftime v1.1.0 // indirect

@@ -1,11 +1,10 @@
 module cairn/examples/watermill
 
-go 1.26.0
+go 1.27.0
 
 require (
 	cairn v0.0.0
-	github.com/ThreeDotsLabs/watermill v1.5.1
-	github.com/go-json-experiment/json v1.27.2
+	github.com/ThreeDotsLabs/watermill v1.5.3
 )
 
 require (
@@ -15,7 +14,7 @@ require (
 	github.com/oklog/ulid v1.3.1 // indirect
 	github.com/pkg/errors v0.9.1 // indirect
 	github.com/pmezard/go-difflib v1.0.0 // indirect
-	github.com/stretchr/testify v1.11.0 // indirect
+	github.com/stretchr/testify v1.11.1 // indirect
 	golang.org/x/sync v0.25.0 // indirect
 	gopkg.in/yaml.v3 v3.0.1 // indirect
 )

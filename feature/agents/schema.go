@@ -2,10 +2,9 @@ package agents
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"fmt"
 	"slices"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/internal/jsonparts"
 )

@@ -3,10 +3,9 @@ package rows
 import (
 	"bytes"
 	"context"
+	"encoding/json/jsontext"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/event"
 	"cairn/fsm"

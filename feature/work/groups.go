@@ -2,11 +2,10 @@ package work
 
 import (
 	"context"
+	"encoding/json/v2"
 	"log/slog"
 	"slices"
 	"time"
-
-	"github.com/go-json-experiment/json"
 
 	"cairn/client/api"
 	"cairn/feature/task"

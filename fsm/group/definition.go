@@ -2,12 +2,11 @@ package group
 
 import (
 	"bytes"
+	"encoding/json/v2"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/go-json-experiment/json"
 
 	"cairn/event"
 	"cairn/fsm/projection"

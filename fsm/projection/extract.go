@@ -2,9 +2,8 @@ package projection
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"maps"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/event"
 	"cairn/fsm/projection/expr"

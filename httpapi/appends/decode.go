@@ -2,8 +2,7 @@ package appends
 
 import (
 	"bytes"
-
-	"github.com/go-json-experiment/json/jsontext"
+	"encoding/json/jsontext"
 
 	"cairn/event"
 	"cairn/event/appendjson"

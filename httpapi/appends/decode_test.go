@@ -3,11 +3,10 @@ package appends
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"strings"
 	"testing"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/event"
 	"cairn/event/appendjson"

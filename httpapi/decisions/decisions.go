@@ -5,9 +5,8 @@ package decisions
 
 import (
 	"context"
+	"encoding/json/jsontext"
 	"net/http"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/event"
 	"cairn/feature/decision"

@@ -3,11 +3,10 @@ package processes
 import (
 	"cmp"
 	"context"
+	"encoding/json/v2"
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json"
 
 	"cairn/client/api"
 	"cairn/event"

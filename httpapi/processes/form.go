@@ -2,10 +2,9 @@ package processes
 
 import (
 	"bytes"
+	"encoding/json/v2"
 	"reflect"
 	"strings"
-
-	"github.com/go-json-experiment/json"
 
 	"cairn/event"
 	"cairn/event/appendjson"

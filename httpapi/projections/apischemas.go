@@ -1,7 +1,7 @@
 package projections
 
 import (
-	"github.com/go-json-experiment/json/jsontext"
+	"encoding/json/jsontext"
 
 	"cairn/client/api"
 	"cairn/httpapi/apischema"

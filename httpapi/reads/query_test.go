@@ -1,11 +1,10 @@
 package reads
 
 import (
+	"encoding/json/jsontext"
 	"errors"
 	"strings"
 	"testing"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/client/api"
 	"cairn/event"

@@ -4,14 +4,13 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"encoding/json/v2"
 	"errors"
 	"io"
 	"net/http"
 	"runtime"
 	"sync"
 	"time"
-
-	"github.com/go-json-experiment/json"
 
 	"cairn/client/api"
 	"cairn/httpapi/listener"

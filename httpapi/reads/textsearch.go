@@ -2,10 +2,9 @@ package reads
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"strings"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/event"
 	"cairn/httpapi/request"

@@ -7,10 +7,10 @@ package releases
 
 import (
 	"cmp"
+	"encoding/json/v2"
 	"sync"
 	"time"
 
-	"github.com/go-json-experiment/json"
 	"golang.org/x/sync/semaphore"
 
 	"cairn/client/api"

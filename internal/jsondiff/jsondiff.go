@@ -3,11 +3,10 @@ package jsondiff
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/event"
 	"cairn/internal/jsonparts"

@@ -3,9 +3,8 @@ package jsonparts
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"strconv"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // Part is a member of an object, or an element of an array with its index as name.

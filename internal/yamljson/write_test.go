@@ -1,9 +1,8 @@
 package yamljson
 
 import (
+	"encoding/json/jsontext"
 	"testing"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // Write produces idiomatic YAML that parses back to the same value.

@@ -2,13 +2,12 @@ package cli
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
 	"math"
 	"regexp"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/cmd/cairn/definitions"
 	"cairn/cmd/cairn/textfile"

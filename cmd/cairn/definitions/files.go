@@ -1,14 +1,13 @@
 package definitions
 
 import (
+	"encoding/json/v2"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json"
 )
 
 // Reader returns the documents of a YAML or JSON file, each as JSON. Its errors name the file.

@@ -4,11 +4,10 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"encoding/json/jsontext"
 	"fmt"
 	"iter"
 	"slices"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/client"
 	"cairn/cmd/cairn/cli"

@@ -1,12 +1,11 @@
 package importer
 
 import (
+	"encoding/json/jsontext"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/importer/sheet"

@@ -2,13 +2,12 @@ package importer
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/client"
 	"cairn/cmd/cairn/cli"

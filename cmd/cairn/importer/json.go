@@ -2,11 +2,10 @@ package importer
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"slices"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/textfile"

@@ -1,14 +1,13 @@
 package importer
 
 import (
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/importer/sheet"

@@ -3,11 +3,10 @@ package importer
 import (
 	"cmp"
 	"crypto/sha256"
+	"encoding/json/jsontext"
 	"fmt"
 	"regexp"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/importer/sheet"

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"maps"
@@ -13,8 +14,6 @@ import (
 	"strings"
 	"time"
 	_ "time/tzdata" // for machines without time zones, such as containers
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/cmd/cairn/importer/sheet"
 	"cairn/cmd/cairn/textfile"

@@ -2,10 +2,9 @@ package mirror
 
 import (
 	"context"
+	"encoding/json/jsontext"
 	"slices"
 	"testing"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // meanwhile wraps an SQL dialect, and runs callbacks before and after it first lists the columns of the table orders.

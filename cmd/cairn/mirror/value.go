@@ -1,11 +1,10 @@
 package mirror
 
 import (
+	"encoding/json/jsontext"
 	"regexp"
 	"strings"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/client"
 	"cairn/internal/jsonparts"

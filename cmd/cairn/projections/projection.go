@@ -3,9 +3,9 @@ package projections
 import (
 	"cmp"
 	"context"
+	"encoding/json/jsontext"
 	"fmt"
 
-	"github.com/go-json-experiment/json/jsontext"
 	"github.com/spf13/cobra"
 
 	"cairn/client"

@@ -3,6 +3,7 @@ package projectiontest
 import (
 	"cmp"
 	"context"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -10,7 +11,6 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/go-json-experiment/json/jsontext"
 	"github.com/hashicorp/raft"
 
 	"cairn/client/api"

@@ -1,11 +1,10 @@
 package release
 
 import (
+	"encoding/json/v2"
 	"fmt"
 	"iter"
 	"slices"
-
-	"github.com/go-json-experiment/json"
 
 	"cairn/event"
 )

@@ -1,11 +1,10 @@
 package release
 
 import (
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"regexp"
 	"slices"
-
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/fsm/projection/expr"
 	"cairn/internal/jsondiff"

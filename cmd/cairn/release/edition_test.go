@@ -1,13 +1,12 @@
 package release
 
 import (
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
-
-	"github.com/go-json-experiment/json"
 
 	"cairn/client"
 	"cairn/client/api"

@@ -3,12 +3,11 @@ package release
 import (
 	"bytes"
 	"context"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json"
 
 	"cairn/client"
 	"cairn/client/api"

@@ -3,10 +3,9 @@ package release
 import (
 	"bytes"
 	"context"
+	"encoding/json/v2"
 	"fmt"
 	"slices"
-
-	"github.com/go-json-experiment/json"
 
 	"cairn/client"
 	"cairn/client/api"

@@ -14,7 +14,7 @@ import (
 )
 
 // goDependencies lists the modules that the Go client imports. scripts/client-deps.sh allows no others.
-var goDependencies = []string{"github.com/go-json-experiment/json", "github.com/google/uuid", "golang.org/x/sync"}
+var goDependencies = []string{"github.com/google/uuid", "golang.org/x/sync"}
 
 const (
 	goClientDir = clientDir + "/cairn"

@@ -1,11 +1,10 @@
 package textfile
 
 import (
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // SyntaxFault describes a JSON syntax error without its byte offset, because callers report the line instead.

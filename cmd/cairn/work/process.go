@@ -2,11 +2,11 @@ package work
 
 import (
 	"context"
+	"encoding/json/v2"
 	"fmt"
 	"strings"
 	"time"
 
-	"github.com/go-json-experiment/json"
 	"github.com/spf13/cobra"
 
 	"cairn/client"

@@ -3,13 +3,12 @@ package work
 import (
 	"cmp"
 	"context"
+	"encoding/json/v2"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/go-json-experiment/json"
 
 	"cairn/client"
 	"cairn/cmd/cairn/words"

@@ -3,12 +3,11 @@ package work
 import (
 	"cmp"
 	"context"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/go-json-experiment/json"
 
 	"cairn/client"
 	"cairn/client/api"

@@ -3,10 +3,9 @@ package nodelog
 import (
 	"bytes"
 	"context"
+	"encoding/json/v2"
 	"errors"
 	"slices"
-
-	"github.com/go-json-experiment/json"
 
 	"cairn/event"
 	"cairn/feature/process"

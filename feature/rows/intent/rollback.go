@@ -1,11 +1,10 @@
 package intent
 
 import (
+	"encoding/json/jsontext"
 	"errors"
 	"maps"
 	"slices"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"cairn/event"
 	"cairn/fsm/projection"

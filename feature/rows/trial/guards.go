@@ -1,13 +1,12 @@
 package trial
 
 import (
+	"encoding/json/v2"
 	"fmt"
 	"iter"
 	"maps"
 	"reflect"
 	"slices"
-
-	"github.com/go-json-experiment/json"
 
 	"cairn/event"
 	"cairn/fsm/projection"

@@ -1,12 +1,11 @@
 package expr
 
 import (
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"sync"
 	"unicode/utf8"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // MaxDepth is how deeply lists and maps may be nested in JSON.

@@ -1,12 +1,11 @@
 package expr
 
 import (
+	"encoding/json/jsontext"
 	"fmt"
 	"math"
 	"strconv"
 	"unicode/utf8"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // AppendJSON appends v's canonical JSON to dst. Members are in byte order of their names, and there

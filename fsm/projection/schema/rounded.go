@@ -2,9 +2,8 @@ package schema
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"strconv"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // sameAsRounded reports whether a stored registration is r with rounded numbers. Up to release 0.2
