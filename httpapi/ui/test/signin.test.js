@@ -11,6 +11,8 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, before, test } from "node:test";
 import Provider from "oidc-provider";
+// @ts-expect-error: this module has no types
+import { createMemoryAdapter } from "oidc-provider/lib/adapters/memory_adapter.js";
 import { begin } from "./node.js";
 
 const home = mkdtempSync(join(tmpdir(), "cairn-ui-signin-"));
@@ -31,10 +33,13 @@ after(() => {
 /** @type {Record<string, string[]>} */
 const groups = { ann: ["staff", "billing"], bob: ["choir"] };
 
-/** The provider with a new key. Its sessions stay, because all instances share their memory. */
+const adapter = createMemoryAdapter();
+
+/** The provider with a new key. Its sessions stay, because all instances share the adapter. */
 function withNewKey() {
   const key = generateKeyPairSync("rsa", { modulusLength: 2048 }).privateKey.export({ format: "jwk" });
   const provider = new Provider(issuer, {
+    adapter,
     clients: [
       {
         client_id: "cairn",
