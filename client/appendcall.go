@@ -105,7 +105,7 @@ func (c *Client) appendOnce(ctx context.Context, a *appendCall) (Result, error) 
 func (c *Client) appendStandalone(ctx context.Context, a *appendCall, log string, first *failedAttempt) (Result, error) {
 	r, err := c.standaloneRequest(ctx, a)
 	if err != nil {
-		return Result{}, fmt.Errorf("encode append: %w", &encodingError{err})
+		return Result{}, fmt.Errorf("encode append: %w", encodingError{err})
 	}
 	r.log = log
 	r.final = a.final
@@ -173,7 +173,7 @@ func (r *call) setHeader(name, value string) {
 // encodingError reports that an event cannot be encoded as JSON.
 type encodingError struct{ error }
 
-func (e *encodingError) Unwrap() error { return e.error }
+func (e encodingError) Unwrap() error { return e.error }
 
 // request encodes the append as a standalone HTTP request.
 func (a *appendCall) request() (*call, error) {

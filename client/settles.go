@@ -137,7 +137,7 @@ var wrongAnswers = []string{CodeInvalidRequest, CodeInvalidEvent, CodeTooLarge, 
 
 // isWrongAnswer reports whether err is a permanent rejection of an append.
 func isWrongAnswer(err error) bool {
-	return !IsUnknown(err) && slices.Contains(wrongAnswers, codeOf(err)) || errors.As(err, new(*encodingError))
+	return !IsUnknown(err) && slices.Contains(wrongAnswers, codeOf(err)) || errors.As(err, new(encodingError))
 }
 
 // answered returns the running delivery that an append acknowledges, or nil unless there is exactly one.

@@ -51,7 +51,7 @@ func (c *Client) setTimer(ctx context.Context, member, when, replaces string, a 
 	optionalMember(&w, "replaces", replaces)
 	w.Raw("}")
 	if w.Err != nil {
-		return TimerSet{}, fmt.Errorf("encode append: %w", &encodingError{w.Err})
+		return TimerSet{}, fmt.Errorf("encode append: %w", encodingError{w.Err})
 	}
 	r.body = w.B
 	r.header = map[string]string{headerIdempotencyKey: key}
