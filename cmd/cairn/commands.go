@@ -2,7 +2,9 @@ package main
 
 import (
 	"cmp"
+	"io"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -58,6 +60,7 @@ func addCommands(a *cli.App, root *cobra.Command) {
 			root.AddCommand(cmd)
 		}
 	}
+	omitBooleanValues(root)
 	hideInHelp(root, slices.Concat(
 		below(a, stream, events.NewStreams, projections.NewWhy, projections.NewDiff, events.NewDelete, events.NewExpire),
 		below(a, log, events.NewFind, events.NewTrace, importer.NewImport, events.NewExport, events.NewErase, events.NewOffboard, storage.NewVerify, storage.NewReceipt),
@@ -99,5 +102,22 @@ func hideInHelp(root *cobra.Command, commands []*cobra.Command) {
 			c.Hidden = cmd == root
 		}
 		help(cmd, args)
+	})
+}
+
+// omitBooleanValues blanks the values that pflag prints after each boolean flag, which make the list of flags hard to read.
+func omitBooleanValues(root *cobra.Command) {
+	const values = "[=true|false]"
+	usage := root.UsageFunc()
+	root.SetUsageFunc(func(cmd *cobra.Command) error {
+		out := cmd.OutOrStderr()
+		defer cmd.SetOut(out)
+		var text strings.Builder
+		cmd.SetOut(&text)
+		if err := usage(cmd); err != nil {
+			return err
+		}
+		_, err := io.WriteString(out, strings.ReplaceAll(text.String(), values, strings.Repeat(" ", len(values))))
+		return err
 	})
 }
