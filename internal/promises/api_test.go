@@ -35,7 +35,7 @@ func TestGoAPI(t *testing.T) {
 			t.Fatalf("no release has package %s: %v", pkg, err)
 		}
 		for _, file := range files {
-			for _, change := range apidiff.Changes(readAPI(t, file, now.Path()), now).Changes {
+			for _, change := range apidiff.Changes(readAPI(t, file, now), now).Changes {
 				if !change.Compatible && !strings.HasPrefix(change.Message, "ClusterVersionNewest: value changed") {
 					t.Errorf("%s: package %s: %s", filepath.Dir(file), pkg, change.Message)
 				}
@@ -116,14 +116,50 @@ type importer func(path string) (*types.Package, error)
 
 func (i importer) Import(path string) (*types.Package, error) { return i(path) }
 
-func readAPI(t *testing.T, file, path string) *types.Package {
+// jsonPackages maps the import paths of JSON types in earlier releases to the packages that declare them now. Since Go 1.27, both
+// json.RawMessage and the Value of the experimental module are aliases of the standard library's jsontext.Value.
+var jsonPackages = map[string]string{
+	"encoding/json":                               "encoding/json",
+	"encoding/json/jsontext":                      "encoding/json/jsontext",
+	"github.com/go-json-experiment/json/jsontext": "encoding/json/jsontext",
+}
+
+// findImport returns a package that pkg imports directly or indirectly, or nil.
+func findImport(pkg *types.Package, path string) *types.Package {
+	for _, imported := range pkg.Imports() {
+		if imported.Path() == path {
+			return imported
+		}
+	}
+	for _, imported := range pkg.Imports() {
+		if found := findImport(imported, path); found != nil {
+			return found
+		}
+	}
+	return nil
+}
+
+// readAPI returns the API that an earlier release has recorded for the package now. Its JSON types resolve as they do when an
+// earlier program is compiled today.
+func readAPI(t *testing.T, file string, now *types.Package) *types.Package {
 	t.Helper()
 	f, err := os.Open(file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	pkg, err := gcexportdata.Read(f, token.NewFileSet(), map[string]*types.Package{}, path)
+	known := map[string]*types.Package{}
+	for earlier, current := range jsonPackages {
+		found := findImport(now, current)
+		if found == nil {
+			continue
+		}
+		known[earlier] = types.NewPackage(earlier, found.Name())
+		for _, name := range found.Scope().Names() {
+			known[earlier].Scope().Insert(found.Scope().Lookup(name))
+		}
+	}
+	pkg, err := gcexportdata.Read(f, token.NewFileSet(), known, now.Path())
 	if err != nil {
 		t.Fatalf("%s: %v", file, err)
 	}
