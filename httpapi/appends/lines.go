@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -65,16 +64,8 @@ func (s *Service) appendLines(x *request.Exchange) error {
 
 	x.SetPosition(s.Applied())
 	x.Stream(request.MediaLines)
-	if duplex {
-		if x.Request.ProtoMajor < 2 {
-			// Few HTTP/1.1 clients can read a response while still sending, so full duplex is opt-in.
-			if err := x.Controller.EnableFullDuplex(); err != nil {
-				return err
-			}
-			x.Header()["Connection"] = []string{"close"} // part of the body may stay unread
-		}
-		x.WriteHeader(http.StatusOK)
-		if err := x.Flush(); err != nil {
+	if duplex { // few HTTP/1.1 clients can read a response while still sending, so they must ask for it
+		if err := x.OpenDuplex(); err != nil {
 			return err
 		}
 	}

@@ -36,18 +36,13 @@ func (s *Service) readLines(x *request.Exchange) error {
 	if err := x.BecomeConnection(); err != nil {
 		return err
 	}
-	if x.Request.ProtoMajor < 2 {
-		_ = x.Controller.EnableFullDuplex()          // unsupported only by test response writers
-		x.Header()["Connection"] = []string{"close"} // part of the body may stay unread
-	}
 	x.SetPosition(s.Applied())
 	media, accept := request.MediaLines, []string(nil)
 	if x.Accepted(nil, request.AsLines, request.AsFrames) == request.AsFrames {
 		media, accept = request.MediaFrames, request.MediaFrames
 	}
 	x.Stream(media)
-	x.WriteHeader(http.StatusOK)
-	if err := x.Flush(); err != nil {
+	if err := x.OpenDuplex(); err != nil {
 		return err
 	}
 	x.LiftDeadline()

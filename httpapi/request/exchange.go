@@ -121,6 +121,22 @@ func (x *Exchange) Stream(media []string) {
 	x.Header()["X-Accel-Buffering"] = unbuffered
 }
 
+// OpenDuplex sends the header of a response that streams while the handler reads the request.
+func (x *Exchange) OpenDuplex() error {
+	if x.Request.ProtoMajor < 2 {
+		if err := x.Controller.EnableFullDuplex(); err != nil && !errors.Is(err, http.ErrNotSupported) { // as in test response writers
+			return err
+		}
+		// Without this response, net/http assumes that the client will send no body, and closes it.
+		if x.Request.ProtoAtLeast(1, 1) && x.Request.Header.Get("Expect") != "" {
+			x.Writer.WriteHeader(http.StatusContinue)
+		}
+		x.Header()["Connection"] = []string{"close"} // part of the body may stay unread
+	}
+	x.WriteHeader(http.StatusOK)
+	return x.Flush()
+}
+
 // NeedsLength reports whether the client needs a Content-Length to detect a truncated response. This is the case with
 // HTTP/1.0, which has no chunked encoding and which nginx uses by default as a proxy.
 func (x *Exchange) NeedsLength() bool { return !x.Request.ProtoAtLeast(1, 1) }

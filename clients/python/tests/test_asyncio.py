@@ -5,6 +5,7 @@ import functools
 import itertools
 import logging
 import os
+import time
 import unittest
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from typing import Any
@@ -63,6 +64,13 @@ class WithNode(unittest.IsolatedAsyncioTestCase):
         await client.define_group("g", {"match": {"category": "a"}, "start": "beginning", "lease": "24h"})
         await client.append("a-1", Event("A"))
         return client
+
+    async def share_connection(self, client: AsyncCairn) -> None:
+        """Append concurrently until the client shares a connection."""
+        deadline = time.monotonic() + PATIENCE
+        while client._sharing._way is None:
+            self.assertLess(time.monotonic(), deadline, "the client does not share a connection for its appends")
+            await asyncio.gather(*(client.append("a", Event("A")) for _ in range(9)))
 
 
 class Cancelling(WithNode):
@@ -143,8 +151,7 @@ class Cancelling(WithNode):
 
     async def test_close_ends_a_batch_that_has_not_begun(self) -> None:
         client = self.client({"faults": [{"on": "append", "do": "hold"}]})
-        while client._sharing._way is None:
-            await asyncio.gather(*(client.append("a", Event("A")) for _ in range(9)))
+        await self.share_connection(client)
         tasks = [asyncio.create_task(client.append("a", Event("A"))) for _ in range(9)]
         await asyncio.sleep(0)
         await client.close()
@@ -223,8 +230,7 @@ class BehindProxy(WithNode):
     async def test_lines_that_are_delayed_go_in_batches(self) -> None:
         client = self.client()
         with mock.patch("cairn_events._shared._DELAY", 0):
-            while client._sharing._way is None:
-                await asyncio.gather(*(client.append("a", Event("A")) for _ in range(9)))
+            await self.share_connection(client)
         self.assertIsInstance(client._sharing._way, Batches)
 
     async def test_an_error_names_it(self) -> None:
