@@ -92,7 +92,7 @@ func (s *Service) erase(x *request.Exchange) error {
 		if err != nil {
 			return err
 		}
-		identity = "erasure " + strconv.Quote(key) + string(encoded)
+		identity = "erasure " + strconv.QuoteToASCII(key) + string(encoded) // independent of the version of Unicode
 	}
 	return x.Resume(ctx, identity, func(ctx context.Context) error { return s.performErasure(ctx, x, req, id) })
 }

@@ -399,7 +399,8 @@ func (a *attempt) noteBody(body []byte) {
 
 // digest identifies the call in the log. It omits the caller, because a client may replace its token between two attempts.
 func (a *attempt) digest() [idempotency.AnswerBytes]byte {
-	sum := sha256.Sum256(fmt.Appendf(nil, "call %q %x", a.identity, a.bodySum))
+	// The quoting is in ASCII, because the set of printable characters changes with Go's version of Unicode.
+	sum := sha256.Sum256(fmt.Appendf(nil, "call %+q %x", a.identity, a.bodySum))
 	return [idempotency.AnswerBytes]byte(sum[:])
 }
 
