@@ -29,6 +29,8 @@ check() {
   echo "== clients of $clients, node of $node"
   extract "$node" "$tree"
   extract "$release" "$tree" clients/cases
+  # Up to release 0.10, the clients and runners import this module, which an application of that time requires itself.
+  go -C "$tree" get github.com/go-json-experiment/json@v1.27.2
   if ! grep -q '/v1/timers/-' "$tree/httpapi/timers/timer.go"; then
     # Later clients need a second request to read a timer from a 0.7 node. One case counts requests to place its fault.
     perl -pi -e 's/"skip": 1(?=.*already-settled)/"skip": 2/' "$tree/clients/cases/timer.json"
