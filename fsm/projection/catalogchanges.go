@@ -5,6 +5,8 @@ import (
 	"hash/fnv"
 	"maps"
 	"slices"
+
+	"cairn/fsm/projection/expr"
 )
 
 // This file records when the catalog changed how existing events and rows are read.
@@ -69,7 +71,7 @@ func (c *Catalog) RedefinedAfter(name string, position uint64) bool {
 func (c *Catalog) RulesID(live *Generation) string {
 	digest := fnv.New64a()
 	for _, typ := range slices.Sorted(maps.Keys(live.Schemas)) {
-		fmt.Fprintf(digest, "%q%d", typ, live.Schemas[typ])
+		fmt.Fprintf(digest, "%s%d", expr.Quote(typ), live.Schemas[typ])
 	}
 	return fmt.Sprintf("%d-%x", c.names[live.Name].redefined, digest.Sum64())
 }

@@ -185,4 +185,4 @@ func (s *Scan) Pass(entry []byte) {
 }
 
 // Identity is the same for all scans of indexes with the same fields that match the same values.
-func (s *Scan) Identity() []byte { return fmt.Appendf(nil, "%q%s", s.fields, s.Equal[1:]) }
+func (s *Scan) Identity() []byte { return append([]byte(expr.Quote(s.fields)), s.Equal[1:]...) }

@@ -11,6 +11,7 @@ import (
 
 	"cairn/client"
 	"cairn/cmd/cairn/textfile"
+	"cairn/fsm/projection/expr"
 )
 
 // An erased row no longer leads to its events. Nodes must not store its key, not even as a hash, because anyone could
@@ -23,8 +24,7 @@ func (f *eraseFlags) planErasure(ctx context.Context, c *client.Client) (client.
 	if err != nil || f.Row == "" || noDir != nil {
 		return p, err
 	}
-	name := sha256.Sum256(fmt.Appendf(nil, "%q", []string{p.Log, f.Projection, f.Row, f.Reason}))
-	f.resumeFile = filepath.Join(dir, "cairn", fmt.Sprintf("erasure-%x.json", name[:16]))
+	f.resumeFile = filepath.Join(dir, "cairn", resumeFileName(p.Log, &f.ErasureRequest))
 	saved, unreadable := os.ReadFile(f.resumeFile)
 	if unreadable != nil { // if the file cannot be written either, the command prints a warning
 		return p, nil
@@ -34,6 +34,12 @@ func (f *eraseFlags) planErasure(ctx context.Context, c *client.Client) (client.
 	}
 	f.Positions = append(f.Positions, f.rowPositions...)
 	return c.PlanErasure(ctx, f.ErasureRequest)
+}
+
+// resumeFileName returns the name of the file for an erasure by row. It is the same in every release.
+func resumeFileName(logID string, r *client.ErasureRequest) string {
+	digest := sha256.Sum256([]byte(expr.Quote([]string{logID, r.Projection, r.Row, r.Reason})))
+	return fmt.Sprintf("erasure-%x.json", digest[:16])
 }
 
 // saveRow adds the positions of the planned row to the file that planErasure reads.

@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 	"unicode"
@@ -11,11 +12,11 @@ import (
 
 var quotable = rangetable.Assigned("15.0.0")
 
-// quote clips user text and quotes it for an error message. It is strconv.Quote with a fixed version of Unicode, because a
-// stopped row stores the message, and nodes that were built with different versions of Go must store the same one.
-func quote(text string) string {
+// Quote formats a value as the verb %q does, but with a fixed version of Unicode. That verb escapes the characters that Go's
+// tables lack, so use Quote for text that programs built with different versions of Go must store or compare.
+func Quote(value any) string {
 	var quoted strings.Builder
-	for _, r := range strconv.Quote(clip(text)) {
+	for _, r := range fmt.Sprintf("%q", value) {
 		if r < utf8.RuneSelf || unicode.Is(quotable, r) {
 			quoted.WriteRune(r)
 		} else {
@@ -24,3 +25,6 @@ func quote(text string) string {
 	}
 	return quoted.String()
 }
+
+// quote clips user text and quotes it for an error message, which a stopped row stores.
+func quote(text string) string { return Quote(clip(text)) }
