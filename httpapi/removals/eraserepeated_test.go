@@ -1,6 +1,7 @@
 package removals_test
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 
 	"cairn/event"
 	"cairn/httpapi/apitest"
+	"cairn/internal/idempotency"
 )
 
 // An erasure by row can be retried, although the row no longer exists.
@@ -22,6 +24,21 @@ func TestErase_RetryByRow(t *testing.T) {
 	ts.Post("/v1/erasures", body, "Idempotency-Key: k").Check(t, http.StatusOK, `"events":1`, `"reason":"request 17"`)
 	ts.Post("/v1/erasures", body, "Idempotency-Key: other").Check(t, http.StatusNotFound, "nothing to erase")
 	ts.Post("/v1/append?ordered=true", `{"events":[{"stream":"a","type":"T"}]}`).Check(t, http.StatusBadRequest, "ordered")
+}
+
+// The log stores the digest of the call, so it must not depend on which characters a version of Go considers printable.
+func TestErase_DigestIgnoresUnicodeVersion(t *testing.T) {
+	ts := people(t)
+	const body = `{"stream":"user-7","reason":"r"}`
+	ts.Post("/v1/erasures", body, "Idempotency-Key: k\U0001fae9").Check(t, http.StatusAccepted)
+
+	identity := []string{`erasure "k\U0001fae9"` + body}
+	digest := sha256.Sum256(fmt.Appendf(nil, "call %+q ", identity))
+	v := ts.Store.Machine.View(0)
+	defer v.Close()
+	if position, err := v.RecordedCall([idempotency.AnswerBytes]byte(digest[:])); position == 0 || err != nil {
+		t.Errorf("the log has no call with the digest of %s (error: %v), want one", identity, err)
+	}
 }
 
 // An event that arrives while an erasure is being planned is also erased. A later event is not.
