@@ -150,6 +150,14 @@ for event in Cairn(sys.argv[1]).follow(category="order", checkpoint=sys.argv[2])
 """
 
 
+def pauses(awaited: str) -> Generator[float, None, None]:
+    """Yields the seconds to sleep between two polls, and fails the test after a minute."""
+    deadline = time.monotonic() + 60
+    while time.monotonic() < deadline:
+        yield 0.005
+    raise AssertionError(f"waited a minute for {awaited}")
+
+
 class Client(unittest.TestCase):
     proxy: Proxy
 
@@ -223,8 +231,9 @@ class Client(unittest.TestCase):
     def test_batches_where_a_proxy_waits_for_the_end(self) -> None:
         client = self.client({"faults": [{"on": "append", "do": "hold"}]})
         self.append_together(client)
+        pause = pauses("the client to choose how it shares appends")
         while client._client._sharing._way is None:
-            time.sleep(0.005)
+            time.sleep(next(pause))
         self.append_together_again(client)
         self.assertIsInstance(client._client._sharing._way, Batches)
 
@@ -274,8 +283,9 @@ class Client(unittest.TestCase):
         def define(state: str, **more: object) -> None:
             definition = {"match": {"category": "a"}, "init": {"n": 0}, "when": {"A": state}, **more}
             generation = client.request("PUT", "/v1/projections/p", definition)["generation"]
+            pause = pauses(f"generation {generation} to go live")
             while client.request("GET", "/v1/projections/p").get("generation") != generation:
-                time.sleep(0.005)
+                time.sleep(next(pause))
 
         define("{'n': 1}")
         client.append(None, [Event("A", stream="a-1"), Event("A", stream="a-2")])
@@ -353,8 +363,9 @@ class Client(unittest.TestCase):
         async def main(case: dict[str, Any], kind: type) -> None:
             client = AsyncCairn(**self.proxy.begin(case))
             await asyncio.gather(*(client.append("a", Event("A")) for _ in range(9)))
+            pause = pauses("the client to choose how it shares appends")
             while client._sharing._way is None:
-                await asyncio.sleep(0.005)
+                await asyncio.sleep(next(pause))
             await asyncio.gather(*(client.append("a", Event("A")) for _ in range(9)))
             self.assertIsInstance(client._sharing._way, kind)
             tasks = [asyncio.create_task(client.append("a", Event("A"))) for _ in range(50)]
