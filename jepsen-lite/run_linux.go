@@ -34,7 +34,7 @@ const (
 	segmentSize    = "256KiB"
 	savepointBytes = "128KiB"
 	snapshotBytes  = "512KiB"
-	trailingBytes  = "1MiB"
+	trailingBytes  = "128KiB"
 )
 
 // scrubRate applies in runs with the damage nemesis, which waits for a whole pass of the scrubber. At the default rate, a
