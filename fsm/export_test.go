@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -205,7 +206,7 @@ func (m *Machine) StopFolds() (resume func() error) {
 
 // ChunksOf returns the reader of a background replay.
 func (m *Machine) ChunksOf(all []*projection.Generation) func(after, through uint64) (*fold.Chunk, error) {
-	return m.chunksOf(m.image, all, nil)
+	return m.chunksOf(m.image, all, func(v *View) (fold.Resolver, error) { return v.Resolver(), nil })
 }
 
 // HasCancelledWindow reports whether a window has been told to stop, and is not collected yet.
@@ -220,4 +221,42 @@ func (f *Folds) InterruptWindow(g *projection.Generation) error {
 	v := f.core.View(0)
 	defer v.Close()
 	return f.collect(v, &replayJob{to: v.Position(), reached: []fold.Target{{Generation: g}}, err: errInterrupted})
+}
+
+// HeldFolds is the loop that updates projections, stopped after it has taken its view and its catalog.
+type HeldFolds struct {
+	folds *Folds
+	view  *View
+}
+
+func (m *Machine) HoldFolds() HeldFolds {
+	f := m.Folds()
+	f.stop()
+	v := m.View(0)
+	f.adoptCatalog(m.Catalog(), v)
+	return HeldFolds{f, v}
+}
+
+func (h HeldFolds) Close() { h.view.Close() }
+
+// Batch folds a batch of g, or takes a step of its refold. An interruption is no error.
+func (h HeldFolds) Batch(g *projection.Generation) error {
+	return unlessInterrupted(h.folds.foldBatch(h.view, g))
+}
+
+// Window is like Batch for a window.
+func (h HeldFolds) Window(g *projection.Generation) error {
+	if started, err := h.folds.startReplay(h.view, g); !started {
+		return errors.Join(errors.New("no window has started"), err)
+	}
+	job := h.folds.jobs[0]
+	<-job.done
+	return unlessInterrupted(job.err)
+}
+
+func unlessInterrupted(err error) error {
+	if errors.Is(err, errInterrupted) {
+		return nil
+	}
+	return err
 }

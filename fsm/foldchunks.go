@@ -9,9 +9,9 @@ import (
 )
 
 // chunksOf returns the fold.Replay.Open for generations in an image. Each chunk has a view of its own, because a view keeps old
-// index data in memory and on disk. missing is fold.Resolver.Missing.
+// index data in memory and on disk. resolverOf receives that view.
 func (c *core) chunksOf(
-	img *image, all []*projection.Generation, missing func(*projection.Generation, uint64) error,
+	img *image, all []*projection.Generation, resolverOf func(*View) (fold.Resolver, error),
 ) func(after, through uint64) (*fold.Chunk, error) {
 	var distinct []*projection.Generation
 	for _, g := range all {
@@ -22,11 +22,15 @@ func (c *core) chunksOf(
 			distinct = append(distinct, g)
 		}
 	}
-	return func(after, through uint64) (_ *fold.Chunk, err error) {
+	return func(after, through uint64) (*fold.Chunk, error) {
 		v := c.View(0)
 		defer v.Close()
 		if v.image != img {
 			return nil, errInterrupted
+		}
+		resolver, err := resolverOf(v)
+		if err != nil {
+			return nil, err
 		}
 		selected := &marks{first: after + 1, isMarked: make([]bool, through-after)}
 		for _, g := range distinct {
@@ -36,7 +40,6 @@ func (c *core) chunksOf(
 		}
 		events := v.At(selected, through) // uses only the log, which the caller keeps open
 		events.points.Stored = true
-		resolver := fold.Resolver{Removals: v.Removals, Extracts: img.index, Missing: missing}
 		return &fold.Chunk{Resolver: resolver, Events: events, Log: img.log, Close: events.Close}, nil
 	}
 }

@@ -47,11 +47,15 @@ func (f *Folds) fillPastRows(ctx context.Context, c *projection.Catalog, positio
 	for _, t := range targets {
 		generations = append(generations, t.Generation)
 	}
-	giveUp := func(*projection.Generation, uint64) error { return errInterrupted }
+	resolverOf := func(v *View) (fold.Resolver, error) {
+		resolver := v.Resolver()
+		resolver.Missing = func(*projection.Generation, uint64) error { return errInterrupted }
+		return resolver, nil
+	}
 	replay := fold.Replay{
 		Catalog: c,
 		Targets: targets,
-		Open:    f.core.chunksOf(img, generations, giveUp),
+		Open:    f.core.chunksOf(img, generations, resolverOf),
 		Limits:  f.core.opts.Replay,
 		Stop:    func() error { return cmp.Or(ctx.Err(), f.core.ended()) },
 		Rest:    f.NewRest(),

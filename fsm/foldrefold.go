@@ -82,7 +82,7 @@ func (f *Folds) prepareRefold(v *View, g *projection.Generation) error {
 	defer f.end()
 
 	h := v.RowHistory(f.catalog, g, v.Position(), f.core.ended)
-	h.Missing = f.missing
+	h.Resolver = f.resolver(v)
 	refold := f.preparedRefold(v.image, g)
 	if refold == nil {
 		var err error
@@ -130,6 +130,7 @@ func (f *Folds) foldShared(v *View, g *projection.Generation, job *refolding) er
 // stepRefold runs one step of a refold and stores its changes.
 func (f *Folds) stepRefold(v *View, g *projection.Generation, job *refolding) (err error) {
 	h := v.RowHistory(f.catalog, g, job.folded, f.core.ended)
+	h.Resolver = f.resolver(v)
 	if job.Refold == nil {
 		f.noteRefolding(g)
 		job.Refold, err = h.NewRefold()

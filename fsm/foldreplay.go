@@ -165,10 +165,16 @@ func (f *Folds) nextWindow(g *projection.Generation) windowPlan {
 // runReplay is the goroutine of a window.
 func (f *Folds) runReplay(job *replayJob, c *projection.Catalog, targets []fold.Target) {
 	throttle := f.newThrottle(job.from)
+	resolverOf := func(v *View) (fold.Resolver, error) {
+		if job.isObsolete(v.catalog) { // the view's removals no longer retain what the generations read
+			return fold.Resolver{}, errInterrupted
+		}
+		return f.resolver(v), nil
+	}
 	replay := fold.Replay{
 		Catalog:   c,
 		Targets:   targets,
-		Open:      f.core.chunksOf(job.image, job.generations, f.missing),
+		Open:      f.core.chunksOf(job.image, job.generations, resolverOf),
 		Limits:    f.core.opts.Replay,
 		Large:     &f.core.largeRows,
 		ScanShare: job.scanShare,

@@ -163,7 +163,7 @@ func readRows[T any](
 		}
 		defer r.close()
 		answer, err = read(r)
-		if rd.m.Folds().RefoldedSince(r.view, r.gen) {
+		if rd.m.Folds().RefoldedSince(r.view, r.gen) || r.view.PredatesExtracts() {
 			err = errHidden
 		}
 		return answer, err
