@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"sync"
 
 	"cairn/cluster/wire"
@@ -62,6 +63,6 @@ func (g *gate) wait(ctx context.Context) error {
 	case <-g.empty:
 		return nil
 	case <-ctx.Done():
-		return ctx.Err()
+		return fmt.Errorf("wait for calls in progress: %w", ctx.Err())
 	}
 }
