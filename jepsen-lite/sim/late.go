@@ -127,8 +127,8 @@ func (n *network) awaitStragglers() {
 func (e *endpoint) callLater(address, name string, body []byte) {
 	body = bytes.Clone(body)
 	e.deliverAfter(e.net.drawLateness(), address, "", func(ctx context.Context, receiver *endpoint) {
-		if service := receiver.service.Load(); service != nil {
-			_, _ = (*service)(ctx, name, body) // the response has no receiver
+		if receiver.service.Load() != nil {
+			_, _ = receiver.handle(ctx, name, body) // the response has no receiver
 		}
 	})
 }

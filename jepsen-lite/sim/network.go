@@ -291,8 +291,7 @@ func (e *endpoint) Call(ctx context.Context, addr, name string, body []byte) ([]
 	if err != nil {
 		return nil, wire.NotSent(err)
 	}
-	service := peer.service.Load()
-	if service == nil {
+	if peer.service.Load() == nil {
 		return nil, wire.NotSent(fmt.Errorf("dial %s: %w", addr, errRefused))
 	}
 	fate := e.net.fateOfCall(name)
@@ -310,7 +309,7 @@ func (e *endpoint) Call(ctx context.Context, addr, name string, body []byte) ([]
 	}
 	got := make(chan reply, 1)
 	go func() {
-		body, err := (*service)(ctx, name, append([]byte(nil), body...))
+		body, err := peer.handle(ctx, name, append([]byte(nil), body...))
 		got <- reply{body, err}
 	}()
 	select {
@@ -332,6 +331,20 @@ func (e *endpoint) Call(ctx context.Context, addr, name string, body []byte) ([]
 		return nil, ctx.Err()
 	}
 	return nil, fmt.Errorf("call %s at %s: %w", name, addr, errReset)
+}
+
+// handle passes a call to the endpoint's service, which must be set. As over TCP, Close cancels the call's context.
+func (e *endpoint) handle(ctx context.Context, name string, body []byte) ([]byte, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() { // exits when handle returns
+		select {
+		case <-e.shut:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	return (*e.service.Load())(ctx, name, body)
 }
 
 // Close aborts all pending RPCs. It does not disconnect the endpoint, for which the host calls kill.

@@ -67,3 +67,32 @@ func TestNetwork_KilledNodeSendsNothing(t *testing.T) {
 		}
 	})
 }
+
+// A node waits for the calls that it handles before it stops, and relies on the network to cancel them. TestContract_Calls in
+// the package cluster checks that the network over TCP does so.
+func TestNetwork_CloseCancelsHandlers(t *testing.T) {
+	for name, send := range map[string]func(ctx context.Context, from *endpoint){
+		"in time": func(ctx context.Context, from *endpoint) { _, _ = from.Call(ctx, string(raftAddress(b)), "x", nil) },
+		"late":    func(_ context.Context, from *endpoint) { from.callLater(b, "x", nil) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			_, from, to := twoEnds()
+			defer from.kill()
+			defer to.kill()
+			handling := make(chan context.Context)
+			to.Serve(func(ctx context.Context, _ string, _ []byte) ([]byte, error) {
+				handling <- ctx
+				<-ctx.Done()
+				return nil, ctx.Err()
+			})
+			go send(t.Context(), from)
+			ctx := <-handling
+			_ = to.Close()
+			synctest.Wait()
+			if ctx.Err() == nil {
+				t.Errorf("%s: the call still runs after its receiver has closed the network, want it to be cancelled", name)
+			}
+			<-time.After(raftTimeout) // lets an uncancelled late call end
+		})
+	}
+}
