@@ -89,15 +89,28 @@ func (e *erasureRun) hinder(ctx context.Context, n *nemesis) {
 	}
 }
 
-// watchInstalls fails the run if a follower needs a second snapshot although it and its leader have stayed up.
+// watchInstalls fails the run if a follower needs a second snapshot although it and its leader have stayed up. Each response to a
+// snapshot that the network loses accounts for one more, because Raft then sends its newest snapshot.
 func (e *erasureRun) watchInstalls(ctx context.Context, h *host) {
 	var leader *run
-	images := map[string]bool{}
+	images := map[string]bool{} // the follower's first image, and one for each install
+	unanswered := &e.net.stragglers.unanswered
+	var earlier int64 // the value of unanswered when the follower or its leader started
 	for sleep.For(ctx, time.Second/4) == nil {
-		if now, r := e.leader(), h.current(); now != leader || r == nil || e.interrupted.Load() {
-			leader, images = now, map[string]bool{}
-		} else if images[r.node.Parts().Snapshots.Image()] = true; len(images) > 2 {
-			e.fail("%s installs one snapshot after another", h.name)
+		now, r := e.leader(), h.current()
+		hasRestarted := now != leader || r == nil
+		if hasRestarted {
+			earlier = unanswered.Load()
+		}
+		if hasRestarted || e.interrupted.Load() {
+			leader = now
+			clear(images)
+			continue
+		}
+		images[r.node.Parts().Snapshots.Image()] = true
+		installs := int64(len(images) - 1)
+		if lost := unanswered.Load() - earlier; installs > 1+lost {
+			e.fail("%s installs one snapshot after another: %d of them, with %d lost responses", h.name, installs, lost)
 		}
 	}
 }

@@ -155,6 +155,9 @@ func callInTurn[T any](
 	if err := t.keepCopy(fate, peer.address, id, args, data); err != nil {
 		return err
 	}
+	if data != nil && (fate == late || fate == responseLost) {
+		t.end.net.stragglers.unanswered.Add(1)
+	}
 	if fate == late {
 		return errReset
 	}
