@@ -44,15 +44,14 @@ func (rd *Reader) Effects(ctx context.Context, position uint64, q EffectsQuery) 
 		if !q.May(name) {
 			continue
 		}
+		var attempt effectSearch // readRows may discard an attempt, which must then not advance the search
 		list, err := readRows(ctx, rd, name, rowScope{}, Moment{}, position, func(r *generationReader) ([]Effect, error) {
-			attempt := search // a failed attempt must not advance the search
-			list, err := attempt.of(ctx, r)
-			if err != nil {
-				return list, err
-			}
-			search = attempt
-			return list, nil
+			attempt = search
+			return attempt.of(ctx, r)
 		})
+		if err == nil {
+			search = attempt
+		}
 
 		var building *BuildingError
 		switch {
