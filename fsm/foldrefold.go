@@ -121,10 +121,15 @@ func (f *Folds) foldShared(v *View, g *projection.Generation, job *refolding) er
 		return err
 	}
 	stored, err := fold.StoredCursor(v.image.index, g)
-	if err == nil {
-		job.folded, err = f.foldFrom(v, g, max(stored, job.folded))
+	if err != nil {
+		return err
 	}
-	return err
+	reached, err := f.foldFrom(v, g, max(stored, job.folded))
+	if err != nil {
+		return err // the stored cursor may be behind rows that the refold has begun, so job.folded must not fall back to it
+	}
+	job.folded = reached
+	return nil
 }
 
 // stepRefold runs one step of a refold and stores its changes.
