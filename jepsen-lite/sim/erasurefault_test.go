@@ -92,24 +92,23 @@ func (e *erasureRun) hinder(ctx context.Context, n *nemesis) {
 // watchInstalls fails the run if a follower needs a second snapshot although it and its leader have stayed up. Each response to a
 // snapshot that the network loses accounts for one more, because Raft then sends its newest snapshot.
 func (e *erasureRun) watchInstalls(ctx context.Context, h *host) {
-	var leader *run
+	var leader, follower *run
 	images := map[string]bool{} // the follower's first image, and one for each install
-	unanswered := &e.net.stragglers.unanswered
-	var earlier int64 // the value of unanswered when the follower or its leader started
+	var excused int64           // how many of the follower's lost responses have accounted for an install before images was cleared
 	for sleep.For(ctx, time.Second/4) == nil {
 		now, r := e.leader(), h.current()
-		hasRestarted := now != leader || r == nil
-		if hasRestarted {
-			earlier = unanswered.Load()
-		}
-		if hasRestarted || e.interrupted.Load() {
-			leader = now
+		if now != leader || r != follower || r == nil || e.interrupted.Load() {
+			excused += max(0, int64(len(images))-2)
+			if r != follower {
+				excused = 0
+			}
+			leader, follower = now, r
 			clear(images)
 			continue
 		}
 		images[r.node.Parts().Snapshots.Image()] = true
 		installs := int64(len(images) - 1)
-		if lost := unanswered.Load() - earlier; installs > 1+lost {
+		if lost := r.end.unanswered.Load() - excused; installs > 1+lost {
 			e.fail("%s installs one snapshot after another: %d of them, with %d lost responses", h.name, installs, lost)
 		}
 	}

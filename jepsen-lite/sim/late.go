@@ -40,9 +40,6 @@ type stragglers struct {
 	underWay        atomic.Int64 // how many have yet to arrive and be handled
 	arrived, ofDead atomic.Int64 // how many have arrived late, and how many of those were from a process that had died
 	snapshots       atomic.Int64 // how many of them were snapshots
-
-	// unanswered counts the snapshots that their receiver may install although their sender sees a broken connection.
-	unanswered atomic.Int64
 }
 
 // drawFate chooses the fate of a request. A rare kind of request meets a fault in a third of the cases, if any request does.

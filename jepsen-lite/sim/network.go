@@ -112,6 +112,9 @@ type endpoint struct {
 	web     *web     // serves HTTP requests from other nodes
 	opened  sync.Map // the set of connections that this process has opened
 
+	// unanswered counts the snapshots that this process may install although their sender sees a broken connection.
+	unanswered atomic.Int64
+
 	service atomic.Pointer[wire.Service] // handles incoming RPCs; nil until Serve is called
 	options atomic.Pointer[wire.Options] // the node's network options; nil until open is called
 }

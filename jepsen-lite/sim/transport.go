@@ -156,7 +156,7 @@ func callInTurn[T any](
 		return err
 	}
 	if data != nil && (fate == late || fate == responseLost) {
-		t.end.net.stragglers.unanswered.Add(1)
+		peer.unanswered.Add(1)
 	}
 	if fate == late {
 		return errReset
