@@ -209,11 +209,7 @@ func (d *decider) decideExtracts(c *event.Command, now int64) (event.Outcome, er
 			return notNow(fmt.Sprintf("the event at position %d is not deleted, or it was erased", extract.Position)), nil
 		}
 	}
-	pairs := fold.ExtractPairs(body.Extracts)
-	if body.Through == 0 {
-		return d.accept(c, now, pairs)
-	}
-	return d.acceptReplacingExtracts(c, now, pairs)
+	return d.acceptChangingExtracts(c, now, fold.ExtractPairs(body.Extracts))
 }
 
 // checkExtractsCurrent returns why extracts that the leader made as of position through may lack fields that projections now

@@ -84,7 +84,7 @@ func (d *decider) acceptRemoval(c *event.Command, now int64) (event.Outcome, err
 	// The log hides the payloads before the entry is published, so first tell the readers that check for changes.
 	d.core.published.hiding.Store(new(d.state.Removals))
 	d.core.image.log.Hide(d.state.IsPayloadHidden)
-	out, err := d.acceptReplacingExtracts(c, now, fold.DroppedExtracts(d.state.Removals, e))
+	out, err := d.acceptChangingExtracts(c, now, fold.DroppedExtracts(d.state.Removals, e))
 	// Reset the row checksum at each wipe permit. An attacker who knows all other events could otherwise use it to confirm
 	// a guess at a removed payload.
 	if err == nil && !event.IsErasure(e) {

@@ -48,9 +48,8 @@ func (f *Folds) fillPastRows(ctx context.Context, c *projection.Catalog, positio
 		generations = append(generations, t.Generation)
 	}
 	resolverOf := func(v *View) (fold.Resolver, error) {
-		resolver := v.Resolver()
-		resolver.Missing = func(*projection.Generation, uint64) error { return errInterrupted }
-		return resolver, nil
+		giveUp := func(*projection.Generation, uint64) error { return errInterrupted }
+		return fold.Resolver{Removals: v.Removals, Extracts: v.Extracts(errInterrupted), Missing: giveUp}, nil
 	}
 	replay := fold.Replay{
 		Catalog: c,

@@ -45,7 +45,7 @@ type image struct {
 	postponedPermit atomic.Uint64                     // the first wipe permit whose rows PostponeDeletedRows has left in the state, or 0
 	unreclaimed     atomic.Pointer[permittedPayloads] // the last result of unreclaimedPayloads
 
-	extractsReplaced atomic.Uint64 // position of the last event that replaced or dropped an extract since the image was opened
+	extractsChanged atomic.Uint64 // position of the last event that changed an extract since the image was opened
 
 	refoldedKeys  refoldedKeys
 	timerIndexing sleep.Mutex // held while a timerIndex is updated

@@ -184,6 +184,7 @@ func (r *generationReader) asFolded(e *event.Event) (*event.Event, error) {
 		return nil, nil
 	}
 	resolver := r.view.Resolver()
+	resolver.Extracts = r.view.Extracts(errHidden)
 	resolver.Wiped = ErrDeletedPast
 	resolver.Missing = func(*projection.Generation, uint64) error { return errHidden }
 	return resolver.Resolve(r.gen, e)

@@ -51,6 +51,10 @@ func (rd *Reader) OpenReader(ctx context.Context, name, key string, at Moment, l
 	return rd.open(ctx, name, rowScope{key: key}, at, least)
 }
 
+func (rd *Reader) List(ctx context.Context, r *RowReader, q Query) (Page, error) {
+	return rd.list(ctx, r, q)
+}
+
 func (r *generationReader) Close()                             { r.close() }
 func (r *generationReader) Generation() *projection.Generation { return r.gen }
 func (r *generationReader) Row(ctx context.Context, key string) (State, error) {

@@ -2,6 +2,8 @@ package rows_test
 
 import (
 	"errors"
+	"fmt"
+	"sync"
 	"testing"
 	"time"
 
@@ -11,40 +13,149 @@ import (
 	"cairn/feature/removal"
 	"cairn/feature/rows"
 	. "cairn/fsm/fsmtest"
+	"cairn/internal/testutil/eventually"
 )
 
-// A past row is computed from the retained fields of deleted events. If its projection and then those fields are removed during the
-// read, the read must start again instead of returning a row that never existed.
-func TestRead_OvertakenByReducedExtracts(t *testing.T) {
-	l, m := NewLedger(t), OpenMachine(t, vfs.NewMem(), nil)
-	defer m.Close()
-	Outcomes(t, m, l.Logs)
-	Define(t, l, m, "total", TotalDefinition)
-	first := Decided(t, m, l.Add(Appended(Amount("a-1", "Deposited", "1")))).First
-	Decided(t, m, l.Add(Appended(Amount("a-1", "Deposited", "2"))))
-	Deleted(t, l, m, removal.DeleteTarget{Stream: "a-1"})
-	if !PermitDeletionWipes(t, l, m, func() {}) {
-		t.Fatal("the deletion has no wipe permit, want one")
-	}
-	past := rows.Moment{Position: first}
-	ExpectState(t, m, "total", "Deposited", past, `{"last":1,"n":1,"sum":1}`)
+// overtaking is a machine to which a test applies commands in the middle of a read.
+type overtaking struct {
+	*testing.T
+	l *Ledger
+	m *Node
+}
 
-	_, applied := m.Applied()
-	got, err := rows.ReadRows(t.Context(), m.Reader, "total", "Deposited", past, applied, func(r *rows.RowReader) (rows.State, error) {
-		Decided(t, m, l.Add(SystemCommand(t, event.StreamProjections, event.TypeProjectionDeleted, event.ProjectionDeleted{Name: "total"})))
-		var reducer removal.ExtractReducer
-		err := errors.Join(reducer.Observe(m.Machine, m.Time(), 0), reducer.Step(t.Context(), m.Machine, time.Hour, func(commands []event.Command) error {
-			for _, c := range commands {
-				Decided(t, m, l.Add(c))
-			}
-			return nil
-		}))
-		if err != nil {
-			t.Fatalf("reduce the extracts: %v", err)
+func newOvertaking(t *testing.T) overtaking {
+	o := overtaking{t, NewLedger(t), OpenMachine(t, vfs.NewMem(), nil)}
+	t.Cleanup(func() { _ = o.m.Close() })
+	Outcomes(t, o.m, o.l.Logs)
+	return o
+}
+
+func (o overtaking) apply(c event.Command) (position uint64) {
+	o.Helper()
+	outcome := Decided(o, o.m, o.l.Add(c))
+	if !outcome.OK() {
+		o.Fatalf("the outcome is %+v, want the command to be accepted", outcome)
+	}
+	return outcome.First
+}
+
+func (o overtaking) deleteTotal() {
+	o.apply(SystemCommand(o, event.StreamProjections, event.TypeProjectionDeleted, event.ProjectionDeleted{Name: "total"}))
+}
+
+// deleteStream leaves only those fields of the stream's events that projections read.
+func (o overtaking) deleteStream() {
+	Deleted(o, o.l, o.m, removal.DeleteTarget{Stream: "a-1"})
+	if !PermitDeletionWipes(o, o.l, o.m, func() {}) {
+		o.Fatal("the deletion has no wipe permit, want one")
+	}
+}
+
+func (o overtaking) reduceExtracts() {
+	var reducer removal.ExtractReducer
+	if err := reducer.Observe(o.m.Machine, o.m.Time(), 0); err != nil {
+		o.Fatalf("observe the projections: %v", err)
+	}
+	err := reducer.Step(o.Context(), o.m.Machine, time.Hour, func(commands []event.Command) error {
+		for _, c := range commands {
+			o.apply(c)
 		}
-		return r.Row(t.Context(), "Deposited")
+		return nil
+	})
+	if err != nil {
+		o.Fatalf("reduce the extracts: %v", err)
+	}
+}
+
+// A past row is computed from its events. If the projection is deleted during the read, and then the fields that it has read, the
+// read must start again instead of returning a row that never existed.
+func TestRead_OvertakenByRemovedFields(t *testing.T) {
+	for name, test := range map[string]struct{ before, during func(overtaking) }{
+		"reduced extracts":             {overtaking.deleteStream, overtaking.reduceExtracts},
+		"extracts of other projection": {func(overtaking) {}, overtaking.deleteStream},
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := newOvertaking(t)
+			Define(t, o.l, o.m, "total", TotalDefinition)
+			Define(t, o.l, o.m, "texts", `{"match":{"types":["Deposited"]},"key":"'all'","when":{"*":"{'text': event.data.text}"}}`)
+			past := rows.Moment{Position: o.apply(Appended(Amount("a-1", "Deposited", `1,"text":"a"`)))}
+			o.apply(Appended(Amount("a-1", "Deposited", `2,"text":"b"`)))
+			test.before(o)
+			ExpectState(t, o.m, "total", "Deposited", past, `{"last":1,"n":1,"sum":1}`)
+
+			got, err := rows.ReadRows(t.Context(), o.m.Reader, "total", "Deposited", past, o.m.Position(), func(r *rows.RowReader) (rows.State, error) {
+				o.deleteTotal()
+				test.during(o)
+				return r.Row(t.Context(), "Deposited")
+			})
+			if !errors.Is(err, rows.ErrNoProjection) {
+				t.Errorf("the read returns the row %+v and the error %v, want %v", got.Row, err, rows.ErrNoProjection)
+			}
+		})
+	}
+}
+
+// The same holds for a long listing, whose past rows come from a scan of the log with newer views.
+func TestRows_ScanOvertakenByRemovedFields(t *testing.T) {
+	const keys, rounds = 100, 30
+	o := newOvertaking(t)
+	Define(t, o.l, o.m, "total", `{"match":{"category":"a"},"key":"string(event.data.amount)","init":{"n":0},"when":{"*":"{'n': state.n + 1}"}}`)
+	first := rows.Query{Limit: keys / 2, Bytes: 1 << 20}
+	for round := range rounds {
+		first.At.Position = o.m.Position()
+		var a event.Append
+		for key := range keys {
+			a.Events = append(a.Events, Amount(fmt.Sprint("a-", round%2), "Deposited", fmt.Sprint(key)).Events...)
+		}
+		o.apply(Appended(a))
+	}
+	var page rows.Page
+	for range 20 { // replays so many events that the next page starts a scan
+		var err error
+		if page, err = o.m.Rows(t.Context(), "total", first, o.m.Position()); err != nil || !page.More {
+			t.Fatalf("the first page has more rows: %t, and the error %v; want more rows", page.More, err)
+		}
+	}
+
+	second := first
+	second.After = page.Rows[len(page.Rows)-1].Key
+	page, err := rows.ReadRows(t.Context(), o.m.Reader, "total", "", second.At, o.m.Position(), func(r *rows.RowReader) (rows.Page, error) {
+		o.deleteTotal()
+		o.deleteStream()
+		return o.m.List(t.Context(), r, second)
 	})
 	if !errors.Is(err, rows.ErrNoProjection) {
-		t.Errorf("the read returns the row %+v and the error %v, want %v", got.Row, err, rows.ErrNoProjection)
+		t.Errorf("the second page has %d rows and the error %v, want %v", len(page.Rows), err, rows.ErrNoProjection)
+	}
+}
+
+// A read whose rows are refolded meanwhile starts again. The rows of its discarded attempt must not count towards the page.
+func TestEffects_OvertakenByRefold(t *testing.T) {
+	o := newOvertaking(t)
+	Define(t, o.l, o.m, "total", TotalDefinition)
+	erased := o.apply(Appended(Amount("a-1", "Withdrawn", "1")))
+	position := o.apply(Appended(Amount("a-2", "Deposited", "2")))
+	before := o.m.View(0)
+	defer before.Close()
+	refold := sync.OnceFunc(func() {
+		o.apply(Erasing(t, o.m, erased))
+		g := o.m.Catalog().Newest("total")
+		c, err := rows.EraseCommand(t.Context(), o.m.Machine, o.m.Catalog(), g)
+		if err != nil {
+			t.Fatalf("refold: %v", err)
+		}
+		o.apply(c)
+		eventually.True(t, "the refold has begun", func() bool { return o.m.Folds().RefoldedSince(before, g) })
+	})
+
+	got, err := o.m.Effects(t.Context(), position, rows.EffectsQuery{
+		May: func(string) bool { return true }, Bytes: 1,
+		Hides: func(_, _ string) bool {
+			refold()
+			return false
+		},
+	})
+	if err != nil || len(got.List) != 1 || got.Next != 0 {
+		t.Errorf("the effects are %+v, with the error %v; want one, on the last page", got, err)
 	}
 }

@@ -77,7 +77,7 @@ func (t *pastTables) open(ctx context.Context, r *generationReader, q *Query) (p
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	isComplete, err := filling.Await(ctx)
-	if isComplete {
+	if isComplete && r.m.Catalog().Has(r.gen.ID) { // a scan that outlasts its projection may have lacked the fields of deleted events
 		rows.table = filling.rows
 	}
 	if err != nil {

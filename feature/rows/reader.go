@@ -163,7 +163,7 @@ func readRows[T any](
 		}
 		defer r.close()
 		answer, err = read(r)
-		if rd.m.Folds().RefoldedSince(r.view, r.gen) || r.view.PredatesExtracts() {
+		if rd.m.Folds().RefoldedSince(r.view, r.gen) {
 			err = errHidden
 		}
 		return answer, err
@@ -189,8 +189,8 @@ func retryIfErased[T any](ctx context.Context, m *fsm.Machine, merge func() (T, 
 	}
 }
 
-// errHidden indicates that an event was erased after the view was opened. The read must restart, because its result
-// could otherwise reflect only part of an erasure.
+// errHidden indicates that an event was erased, or that the retained fields of deleted events changed, after the view was opened.
+// The read must restart, because its result could otherwise reflect only part of that removal.
 var errHidden = errors.New("payloads were erased while they were read")
 
 // hasPayload reports whether an event has a payload. The error is errHidden if the payload was erased after the view was opened,
