@@ -39,6 +39,33 @@ func TestClusterModel(t *testing.T) {
 	}.check(t)
 }
 
+// The check for durability must read what a dead process has left on its disk, even if the process died while it started.
+func TestClusterModel_CrashDuringStart(t *testing.T) {
+	r := runModel(t, 1, func(r *modelRun) {
+		c := newClusterModel(r, 3)
+		defer c.stop()
+		c.form()
+		for _, p := range c.nodes {
+			p.kill(0)
+		}
+		c.advance(0)
+
+		starting := slices.Clone(c.nodes[:c.voters])
+		for _, p := range starting {
+			p.startTime = time.Now()
+			p.fuse.Store(1)
+		}
+		c.changed.Store(true)
+		c.advance(0)
+		if c.facts.applied.Index == 0 || slices.ContainsFunc(starting, (*clusterProcess).alive) {
+			c.fail("want an applied entry, and every voter to die during its start")
+		}
+	})
+	if r.failure != "" {
+		t.Fatalf("%s\nviolation: %s", r.trace(), r.failure)
+	}
+}
+
 // play forms the cluster, and performs random steps.
 func (c *clusterModel) play() {
 	defer c.stop()

@@ -57,20 +57,23 @@ func (c *clusterModel) byID(id string) *clusterProcess {
 	return nil
 }
 
-// restart replaces dead processes, and starts those that have been down for long enough.
+// restart starts the processes that have been down for long enough, and replaces dead ones. That includes a process that dies while it
+// starts, because check cannot read the closed log of a dead process.
 func (c *clusterModel) restart() {
 	for i, p := range c.nodes {
-		switch {
-		case !p.alive():
-			if next := c.open(p.id, p.remains); next != nil {
-				next.startTime = time.Now().Add(c.span(10 * time.Second))
-				c.nodes[i] = next
-			}
-			p.release()
-		case !p.started && (c.healed.Load() || !time.Now().Before(p.startTime)):
+		isDue := c.healed.Load() || !time.Now().Before(p.startTime)
+		if p.alive() && !p.started && isDue {
 			p.start()
 			synctest.Wait()
 		}
+		if p.alive() {
+			continue
+		}
+		if next := c.open(p.id, p.remains); next != nil {
+			next.startTime = time.Now().Add(c.span(10 * time.Second))
+			c.nodes[i] = next
+		}
+		p.release()
 	}
 }
 
