@@ -28,6 +28,7 @@ const (
 	headerSystemVersions = "Cairn-System-Versions"
 	headerLeader         = "Cairn-Leader"
 	headerSession        = "Cairn-Session"
+	headerAwaited        = "Cairn-Awaited"
 	headerShortPages     = "Cairn-Short-Pages"
 
 	typeJSON   = "application/json"

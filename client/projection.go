@@ -149,7 +149,9 @@ func buildPause(waited time.Duration) time.Duration {
 func (c *Client) WaitLive(ctx context.Context, name string, generation uint64, each func(*Projection)) error {
 	start := time.Now()
 	for {
-		p, err := c.Projection(ctx, name)
+		r := c.read(projectionPath(name), &ReadOptions{}, nil)
+		r.header = map[string]string{headerAwaited: strconv.FormatUint(generation, 10)}
+		p, err := fetch[Projection](ctx, c, r)
 		if err != nil {
 			return err
 		}
@@ -183,8 +185,11 @@ func (c *Client) WaitLive(ctx context.Context, name string, generation uint64, e
 	}
 }
 
-// continues reports whether p is the given generation, or a later build of the same definition.
+// continues reports whether p is the awaited generation, or another build of the same definition that stands for it.
 func continues(p *Projection, generation uint64) bool {
+	if p.Awaited != nil {
+		return *p.Awaited
+	}
 	return cmp.Or(p.Defined, p.Generation) <= generation && generation <= p.Generation
 }
 

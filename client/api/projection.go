@@ -75,6 +75,9 @@ type Projection struct {
 	// abandoned before the rebuild, it is the position of that abandonment.
 	Defined uint64      `json:"defined,omitzero"`
 	Next    *Projection `json:"next,omitzero"`
+	// Whether this build stands for the generation in the request header `Cairn-Awaited`, because it has the same definition. If the
+	// member is omitted, a build stands for the generations from `defined` to `generation`.
+	Awaited *bool `json:"awaited,omitzero"`
 	// The event that prevents this generation from going live. Its key cannot be computed, so it could belong to any
 	// row and the guards would have to reject every append. Change the definition so that the event's key is valid or
 	// null.

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 
 	"cairn/event"
 	"cairn/fsm"
@@ -37,6 +39,28 @@ func Definition(m fsm.Reader, name string, body []byte) (event.ProjectionDefined
 	}
 	engine, version := m.Catalog().RulesFor(d, m.ClusterVersion())
 	return withDefinition(m, d, event.ProjectionDefined{Engine: engine, Version: version})
+}
+
+// ErrNoGeneration means that no generation of a projection has started at a position.
+var ErrNoGeneration = errors.New("the projection has never had this generation")
+
+// Successor is like projection.Catalog.Successor, but reads the generation's definition from the log.
+func Successor(m fsm.Reader, c *projection.Catalog, name string, generation uint64) (*projection.Generation, error) {
+	v := m.View(0)
+	defer v.Close()
+	if generation == 0 || generation > v.Position() {
+		return nil, ErrNoGeneration
+	}
+	e, err := v.Stored(generation)
+	if err != nil {
+		return nil, fmt.Errorf("read the definition at position %d: %w", generation, err)
+	}
+	var body event.ProjectionDefined
+	isDefinition := e.Stream == event.StreamProjections && e.Type == event.TypeProjectionDefined && json.Unmarshal(e.Data, &body) == nil
+	if !isDefinition || body.Name != name {
+		return nil, ErrNoGeneration
+	}
+	return c.Successor(&body, generation)
 }
 
 // RedefineCommand returns the command that defines a projection again with the same definition, and

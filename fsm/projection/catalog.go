@@ -314,6 +314,32 @@ func (c *Catalog) Repeats(e *event.Event) bool {
 	return err == nil && c.Defines(d)
 }
 
+// Continues reports whether g is the given generation, or may be a later build of its definition. It is false for nil.
+func (g *Generation) Continues(generation uint64) bool {
+	return g != nil && g.Defined <= generation && generation <= g.ID
+}
+
+// Successor returns the generation that stands for the one which body has started at a position, or nil if that was replaced. It is a
+// build of the same definition, or else the live generation if that has had the definition ever since. The numbers alone do not show
+// this, because an abandoned release drops the builds that would only reproduce the live rows.
+func (c *Catalog) Successor(body *event.ProjectionDefined, position uint64) (*Generation, error) {
+	d, err := ParseDefinition(body.Name, body.Definition)
+	if err != nil {
+		return nil, err
+	}
+	matches := func(g *Generation) bool {
+		return g != nil && g.Defined <= position && g.Engine == body.Engine && bytes.Equal(g.def.Canonical(), d.Canonical())
+	}
+	live, next := c.Find(body.Name)
+	switch {
+	case matches(live) && (position <= live.ID || !matches(next)):
+		return live, nil
+	case matches(next):
+		return next, nil
+	}
+	return nil, nil
+}
+
 // Newest returns the generation of a projection that was defined last, or nil.
 func (c *Catalog) Newest(name string) *Generation { return c.names[name].newest() }
 

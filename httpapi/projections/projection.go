@@ -8,9 +8,11 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"strconv"
 	"time"
 
 	"cairn/client/api"
+	"cairn/cluster"
 	"cairn/event"
 	"cairn/feature/rows"
 	"cairn/feature/rows/trial"
@@ -74,9 +76,9 @@ func (s *Service) defineProjection(x *request.Exchange, name string) error {
 	if outcome.Code == event.Accepted {
 		status = http.StatusAccepted
 	}
-	state := s.AwaitLive(ctx, name, outcome.First)
-	if ended := abandonmentOf(s.Reads.Catalog(), name, outcome.First); ended != nil {
-		return &schema.Error{Path: "definition", Message: ended.Reason}
+	state, _, err := s.awaitDefinition(ctx, name, outcome.First)
+	if err != nil {
+		return err
 	}
 	x.Header()["Location"] = []string{x.Prefixed("/v1/projections/" + name)}
 	x.SetPosition(max(s.Applied(), outcome.First))
@@ -148,23 +150,32 @@ func (s *Service) defineCommand(ctx context.Context, name string, body []byte, a
 // readable immediately. It must stay below the clients' three-second timeout. Tests increase it.
 var LiveWait = time.Second
 
-// AwaitLive waits up to LiveWait for the given build (generation) of a projection to go live, and returns its state.
-func (s *Service) AwaitLive(ctx context.Context, name string, generation uint64) string {
+// AwaitLive waits up to LiveWait for the given build (generation) of a projection to go live or to be dropped.
+func (s *Service) AwaitLive(ctx context.Context, name string, generation uint64) {
 	ctx, cancel := context.WithTimeout(ctx, LiveWait)
 	defer cancel()
-	state := api.StateBuilding
 	s.WaitUntil(ctx, func() bool {
-		catalog := s.Reads.Catalog()
-		if abandonmentOf(catalog, name, generation) != nil {
-			return true
-		}
-		live, next := catalog.Find(name)
-		if live != nil && live.Defined <= generation && generation <= live.ID {
-			state = api.StateLive
-		}
-		return state == api.StateLive || live == nil && next == nil // stop waiting if the projection has been deleted
+		live, next := s.Reads.Catalog().Find(name)
+		return live.Continues(generation) || !next.Continues(generation)
 	})
-	return state
+}
+
+// awaitDefinition is AwaitLive for the response to a definition. It also reports whether a later one has replaced it, and returns an
+// error if nodes have discarded it.
+func (s *Service) awaitDefinition(ctx context.Context, name string, generation uint64) (state string, isReplaced bool, err error) {
+	s.AwaitLive(ctx, name, generation)
+	catalog := s.Reads.Catalog()
+	successor, err := rows.Successor(s.Reads, catalog, name, generation)
+	switch {
+	case err != nil:
+		return "", false, &cluster.UnknownError{Cause: err} // the error must not claim that nothing was written
+	case successor != nil && successor.Live > 0:
+		return api.StateLive, false, nil
+	}
+	if ended := abandonmentOf(catalog, name, generation); ended != nil {
+		return "", false, &schema.Error{Path: "definition", Message: ended.Reason}
+	}
+	return api.StateBuilding, successor == nil, nil
 }
 
 // abandonmentOf returns the latest abandonment of a projection's redefinition if it has discarded generation, or nil.
@@ -256,12 +267,41 @@ func (s *Service) projection(x *request.Exchange, name string) error {
 	if isYAML {
 		return s.answerDefinition(x, &status)
 	}
+	if err := s.markAwaited(x, catalog, &status); err != nil {
+		return err
+	}
 	_, next := catalog.Find(name)
 	if withVoters && next != nil && s.Voters != nil {
 		build := cmp.Or(status.Next, &status)
 		build.SlowestVoter, build.UnreachableVoters = s.Voters.Slowest(x.Request.Context(), next)
 	}
 	return x.AnswerJSON(http.StatusOK, &status)
+}
+
+// headerAwaited names the generation that a client waits for. It is a header because earlier nodes reject unknown query parameters.
+const headerAwaited = "Cairn-Awaited"
+
+// markAwaited says which of the builds in a status stands for the generation that the request waits for, if it names one.
+func (s *Service) markAwaited(x *request.Exchange, c *projection.Catalog, status *ProjectionStatus) error {
+	text := x.Request.Header.Get(headerAwaited)
+	if text == "" {
+		return nil
+	}
+	generation, err := strconv.ParseUint(text, 10, 64)
+	if err != nil {
+		return request.Problemf(api.CodeInvalidRequest, "%s: must be the number of a generation", headerAwaited)
+	}
+	successor, err := rows.Successor(s.Reads, c, status.Name, generation)
+	if errors.Is(err, rows.ErrNoGeneration) { // clients also accept any other position from Defined to Generation
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	for build := status; build != nil; build = build.Next {
+		build.Awaited = new(successor != nil && successor.ID == build.Generation)
+	}
+	return nil
 }
 
 // statusFor is like statusOf, but omits the failed rows and their number unless the caller may read all rows.
@@ -295,7 +335,8 @@ type ProjectionStatus struct {
 	Edition    uint32            `json:"edition,omitzero"`
 	TypeNames  map[string]string `json:"type_names,omitempty"`
 
-	UnderEdition bool `json:"under_edition,omitzero"`
+	UnderEdition bool  `json:"under_edition,omitzero"`
+	Awaited      *bool `json:"awaited,omitzero"` // see markAwaited
 
 	// These fields are set only while the generation is being built.
 	Rate              uint64             `json:"rate,omitzero"`

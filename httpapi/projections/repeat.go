@@ -5,7 +5,6 @@ import (
 
 	"cairn/client/api"
 	"cairn/event"
-	"cairn/fsm/projection"
 	"cairn/fsm/projection/schema"
 	"cairn/httpapi/request"
 )
@@ -19,12 +18,11 @@ func (s *Service) repeatDefinition(x *request.Exchange, earlier request.Earlier)
 		return err
 	}
 	generation := earlier.Result
-	state := s.AwaitLive(x.Request.Context(), name, generation)
-	if ended := abandonmentOf(s.Reads.Catalog(), name, generation); ended != nil {
-		return &schema.Error{Path: "definition", Message: ended.Reason}
+	state, isReplaced, err := s.awaitDefinition(x.Request.Context(), name, generation)
+	if err != nil {
+		return err
 	}
-	continues := func(g *projection.Generation) bool { return g != nil && g.Defined <= generation && generation <= g.ID }
-	if live, next := s.Reads.Catalog().Find(name); !continues(live) && !continues(next) {
+	if isReplaced {
 		return request.Problemf(api.CodeNotFound, "generation %d of projection %q was replaced or deleted", generation, name)
 	}
 	status := http.StatusOK

@@ -137,6 +137,7 @@ func (s *Service) Routes() []request.Route {
 				request.Param{Name: "failures", Form: "string enum=true|false|all default=true", Text: "With `false`, omit `rows` and `failures`, which are slow to compute. With `all`, list up to 1,000 `failures` instead of 10."},
 				request.Param{Name: "voters", Form: "Flag", Text: "If `true`, query all voters, and add `slowest_voter` and `unreachable_voters` to a generation that is being built. " +
 					"This takes up to two seconds if a voter hangs."},
+				request.Param{Name: headerAwaited, Form: "Generation", Text: "The generation that the client waits for. The response then has `awaited` for each build."},
 			),
 			Responses: []request.Response{{Status: 200, Form: "Projection application/yaml=string", Text: "The projection's status on the responding node."}},
 		},

@@ -36,7 +36,8 @@ class Projections(Endpoints):
         """Wait until a generation (one build) of a projection serves reads and enforces its guards. Raise NotLive if it never will.
 
         A later build of the same definition, such as the one that an erasure starts, counts as that generation."""
-        await self._poll(lambda: self.projection(name), lambda status: _is_live(status, generation))
+        request = Request(path("projections", name), header={"Cairn-Awaited": str(generation)})
+        await self._poll(lambda: self._caller.fetch(request), lambda status: _is_live(status, generation))
 
     async def try_projection(
         self, definition: Mapping[str, object], *, after: int | None = None, prefix: str = "", limit: int | None = None, duration: str = "500ms",
@@ -62,8 +63,9 @@ class Projections(Endpoints):
 
 
 def _continues(build: Projection, generation: int) -> bool:
-    """Report whether a build is the given generation, or a successor with the same definition."""
-    return (build.get("defined") or build["generation"]) <= generation <= build["generation"]
+    """Report whether a build is the awaited generation, or another build of the same definition that stands for it."""
+    is_in_range = (build.get("defined") or build["generation"]) <= generation <= build["generation"]
+    return build.get("awaited", is_in_range)
 
 
 def _is_live(status: Projection, generation: int) -> bool:

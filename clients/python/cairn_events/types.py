@@ -1435,6 +1435,10 @@ class Projection(_Projection, total=False):
     """The first generation with this definition, if a rebuild has replaced that generation. If another
     definition was abandoned before the rebuild, it is the position of that abandonment."""
     next: "Projection"
+    awaited: bool
+    """Whether this build stands for the generation in the request header `Cairn-Awaited`, because it has the
+    same definition. If the member is omitted, a build stands for the generations from `defined` to
+    `generation`."""
     blocked: ProjectionBlocked
     """The event that prevents this generation from going live. Its key cannot be computed, so it could belong
     to any row and the guards would have to reject every append. Change the definition so that the event's key

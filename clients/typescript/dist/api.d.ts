@@ -1524,6 +1524,12 @@ export type Projection = {
     defined?: number;
     next?: Projection;
     /**
+     * Whether this build stands for the generation in the request header `Cairn-Awaited`, because it has the
+     * same definition. If the member is omitted, a build stands for the generations from `defined` to
+     * `generation`.
+     */
+    awaited?: boolean;
+    /**
      * The event that prevents this generation from going live. Its key cannot be computed, so it could belong
      * to any row and the guards would have to reject every append. Change the definition so that the event's
      * key is valid or null.

@@ -428,7 +428,8 @@ export class Client {
      */
     async waitLive(name, generation, options) {
         const signal = signalOf("waitLive", options);
-        await poll(() => this.projection(name, { signal }), (status) => isLive(status, generation), signal);
+        const call = { path: apiPath("projections", name), headers: { "cairn-awaited": String(generation) }, signal };
+        await poll(() => send(this.#cluster, call), (status) => isLive(status, generation), signal);
     }
     /** Applies a definition to stored events for a limited time and returns the first rows. It stores nothing. */
     tryProjection(definition, options = {}) {

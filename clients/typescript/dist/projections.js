@@ -23,9 +23,9 @@ export function isReleased(status) {
         return status.state === "live";
     throw new CairnError("not-live", `nothing was changed, because the release was abandoned: ${status.reason}`);
 }
-/** Reports whether a build is the given generation, or a successor with the same definition. */
+/** Reports whether a build is the awaited generation, or another build of the same definition that stands for it. */
 function continues(build, generation) {
-    return (build.defined || build.generation) <= generation && generation <= build.generation;
+    return build.awaited ?? ((build.defined || build.generation) <= generation && generation <= build.generation);
 }
 /** Reports whether a generation is live, and throws if it never will be. */
 export function isLive(status, generation) {

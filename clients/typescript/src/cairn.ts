@@ -786,8 +786,9 @@ export abstract class Client<Events extends AnyEvent = AnyEvent> {
    */
   async waitLive(name: string, generation: number, options?: CallOptions): Promise<void> {
     const signal = signalOf("waitLive", options);
+    const call = { path: apiPath("projections", name), headers: { "cairn-awaited": String(generation) }, signal };
     await poll(
-      () => this.projection(name, { signal }),
+      () => send<api.Projection>(this.#cluster, call),
       (status) => isLive(status, generation),
       signal,
     );
