@@ -143,9 +143,10 @@ func buildPause(waited time.Duration) time.Duration {
 
 // WaitLive blocks until a generation of a projection is live, meaning that its rows can be read and its guards are
 // enforced. A generation is one build of the projection; [Client.DefineProjection] returns its number. WaitLive polls
-// the status and passes it to the callback each, if that is non-nil. It fails if the projection is deleted or
-// redefined, or if an event prevents it from going live (Projection.Blocked). A rebuild of the same definition, as
-// after an erasure, counts as the same generation. If nodes discard the definition, the error is [ErrReleaseAbandoned].
+// the status and passes it to the callback each, if that is non-nil. It fails if the projection is deleted, if
+// another definition replaces this one, or if an event prevents it from going live (Projection.Blocked). A rebuild of
+// the same definition, as after an erasure, counts as the same generation. So does the live generation if it has that
+// definition and the rebuild is dropped. If nodes discard the definition, the error is [ErrReleaseAbandoned].
 func (c *Client) WaitLive(ctx context.Context, name string, generation uint64, each func(*Projection)) error {
 	start := time.Now()
 	for {

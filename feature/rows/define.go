@@ -44,8 +44,15 @@ func Definition(m fsm.Reader, name string, body []byte) (event.ProjectionDefined
 // ErrNoGeneration means that no generation of a projection has started at a position.
 var ErrNoGeneration = errors.New("the projection has never had this generation")
 
-// Successor is like projection.Catalog.Successor, but reads the generation's definition from the log.
+// Successor is like projection.Catalog.Successor, but reads the generation's definition from the log if it has left the catalog.
 func Successor(m fsm.Reader, c *projection.Catalog, name string, generation uint64) (*projection.Generation, error) {
+	live, next := c.Find(name)
+	for _, g := range []*projection.Generation{live, next} {
+		if g != nil && g.ID == generation {
+			return g, nil
+		}
+	}
+
 	v := m.View(0)
 	defer v.Close()
 	if generation == 0 || generation > v.Position() {

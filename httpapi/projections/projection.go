@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -171,11 +172,13 @@ func (s *Service) awaitDefinition(ctx context.Context, name string, generation u
 		return "", false, &cluster.UnknownError{Cause: err} // the error must not claim that nothing was written
 	case successor != nil && successor.Live > 0:
 		return api.StateLive, false, nil
+	case successor != nil:
+		return api.StateBuilding, false, nil
 	}
 	if ended := abandonmentOf(catalog, name, generation); ended != nil {
 		return "", false, &schema.Error{Path: "definition", Message: ended.Reason}
 	}
-	return api.StateBuilding, successor == nil, nil
+	return api.StateBuilding, true, nil
 }
 
 // abandonmentOf returns the latest abandonment of a projection's redefinition if it has discarded generation, or nil.
@@ -297,6 +300,13 @@ func (s *Service) markAwaited(x *request.Exchange, c *projection.Catalog, status
 	}
 	if err != nil {
 		return err
+	}
+	// A blocked rebuild for pending schemas keeps only those from going live.
+	live, next := c.Find(status.Name)
+	_, _, forPending := c.Pending()
+	isBlocked := status.Next != nil && status.Next.Blocked != nil
+	if isBlocked && successor == next && next.Defined == live.Defined && slices.Contains(forPending, next) {
+		successor = live
 	}
 	for build := status; build != nil; build = build.Next {
 		build.Awaited = new(successor != nil && successor.ID == build.Generation)

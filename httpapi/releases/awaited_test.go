@@ -1,12 +1,14 @@
 package releases_test
 
 import (
+	"context"
 	"encoding/json/v2"
 	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"cairn/client"
 	"cairn/event"
@@ -71,6 +73,12 @@ func TestWaitLive_RandomHistories(t *testing.T) {
 					b.apply(rows.AbandonCommand(pending.ID, "a test"))
 				}
 			}
+			for _, s := range all { // nothing is activated yet, so a successor may still be building
+				successor, err := rows.Successor(b.Store.Machine, catalog(), "account", s.generation)
+				if _, isRepeated := b.submit(s.definition, s.key); err != nil || isRepeated != (successor != nil) {
+					t.Errorf("history %d: the repeat of generation %d succeeds: %t, want %t (error: %v)", history, s.generation, isRepeated, successor != nil, err)
+				}
+			}
 			b.finish()
 
 			live, _ := catalog().Find("account")
@@ -85,6 +93,47 @@ func TestWaitLive_RandomHistories(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Another team's upcast leaves an event without a key, so the leader will abandon it. Until then, it blocks only new definitions.
+func TestWaitLive_RebuildBlockedByOtherSchema(t *testing.T) {
+	const dropsZero = `{"schema":{},"unnamed":1,"upcast":"data.amount == 0 ? {} : {'amount': data.amount * 2}",
+		"examples":[{"old":{"amount":5},"new":{"amount":10}}]}`
+	byAmount := `{"key":"string(event.data.amount)",` + account[1:]
+	for definition, want := range map[string]bool{byAmount: true, strings.Replace(byAmount, "state.sum >=", "state.sum + 1 >=", 1): false} {
+		withBank(t, func(t *testing.T, b bank) {
+			b.define("account", byAmount)
+			b.stageSingle(secondDeposit, dropsZero)
+			s, _ := b.submit(definition, "again")
+			b.append("Deposited", 0).Check(t, 201)
+			time.Sleep(time.Second) // virtual time
+			b.Get(accountPath).Check(t, 200, `"blocked"`)
+
+			application := b.client()
+			defer application.Close()
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			if err := application.WaitLive(ctx, "account", s.generation, nil); (err == nil) != want || ctx.Err() != nil {
+				t.Errorf("the wait ends with %v, want success: %t", err, want)
+			}
+		})
+	}
+}
+
+// A reverting definition is discarded with a schema, and the live generation stands for it. So does a later rebuild of that.
+func TestRepeat_DiscardedRevertDuringRebuild(t *testing.T) {
+	withBank(t, func(t *testing.T, b bank) {
+		b.define("account", account)
+		b.stageSingle(secondDeposit, doubled)
+		b.define("account", sharing(account))
+		reverted, _ := b.submit(account, "revert")
+		b.apply(rows.AbandonCommand(b.Store.Machine.Catalog().Staged().ID, "a test"))
+		b.stageSingle(secondDeposit, doubled)
+		b.define("account", account)
+		if repeated, _ := b.submit(account, "revert"); repeated != reverted {
+			t.Errorf("the repeat gets generation %d, want %d", repeated.generation, reverted.generation)
+		}
+	})
 }
 
 // doubled is an upcast that may follow itself.

@@ -35,7 +35,8 @@ class Projections(Endpoints):
     async def wait_live(self, name: str, generation: int) -> None:
         """Wait until a generation (one build) of a projection serves reads and enforces its guards. Raise NotLive if it never will.
 
-        A later build of the same definition, such as the one that an erasure starts, counts as that generation."""
+        A later build of the same definition, such as the one that an erasure starts, counts as that generation. So does the live
+        generation if it has that definition and the build is dropped."""
         request = Request(path("projections", name), header={"Cairn-Awaited": str(generation)})
         await self._poll(lambda: self._caller.fetch(request), lambda status: _is_live(status, generation))
 

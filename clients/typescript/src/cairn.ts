@@ -782,7 +782,8 @@ export abstract class Client<Events extends AnyEvent = AnyEvent> {
   /**
    * Waits until a generation (one build) of a projection serves reads and enforces its guards. It throws a `CairnError` with
    * the code `not-live` if another definition has replaced it, or if an event blocks it. A later build of the same
-   * definition, such as the one that an erasure starts, counts as that generation.
+   * definition, such as the one that an erasure starts, counts as that generation. So does the live generation if it has
+   * that definition and the build is dropped.
    */
   async waitLive(name: string, generation: number, options?: CallOptions): Promise<void> {
     const signal = signalOf("waitLive", options);

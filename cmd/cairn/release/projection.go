@@ -1,6 +1,7 @@
 package release
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"slices"
@@ -73,8 +74,12 @@ func (p *planner) currentProjection(ctx context.Context, name string) (client.Pr
 	if err != nil {
 		return current, nil, err
 	}
-	if current.Next != nil {
-		current = *current.Next
+	if next := current.Next; next != nil {
+		isRebuild := next.Defined > 0 && bytes.Equal(next.Definition, current.Definition)
+		if isRebuild {
+			next.Blocked = nil // another client's schema may have blocked it, which only the wait for it shows
+		}
+		current = *next
 	}
 	d, err := projection.ParseDefinition(name, current.Definition)
 	if err != nil {
