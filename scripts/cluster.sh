@@ -348,7 +348,13 @@ cmd_run() {
   say ""
   say "Ctrl-C stops the cluster; its data is kept for the next start."
   # The nodes do not need the CLI, whose SQLite and Postgres drivers are slow to compile.
-  (build cairn) || say "bin/cairn was not built, but the cluster is running. To retry: make build"
+  # The build runs in the background, because bash delays a trap until a foreground command has ended.
+  set -m # its own process group lets stop_run end the compilers too
+  (build cairn) </dev/null &
+  builder=$!
+  set +m
+  wait "$builder" || say "bin/cairn was not built, but the cluster is running. To retry: make build"
+  builder=
   watch_nodes
 }
 
@@ -376,6 +382,7 @@ try_lines() {
 stop_run() {
   set +e # the terminal may be closed, and then nothing can be printed
   trap '' INT TERM HUP PIPE
+  [ -z "${builder:-}" ] || kill -TERM -- "-$builder" 2>/dev/null
   say ""
   say "stopping"
   halt $(nodes)

@@ -9,6 +9,7 @@ export CAIRN_DATA=$repo/.cairn-smoke
 unset CAIRN_BIN
 export CAIRN_NODE=127.0.0.1:7010,127.0.0.1:7020,127.0.0.1:7030 # whatever context is in use
 out=$CAIRN_DATA.out
+slow=$CAIRN_DATA.slow # has a go command that never finishes in time
 runner=
 
 say() { printf 'smoke: %s\n' "$*"; }
@@ -28,7 +29,7 @@ finish() {
   "$repo/scripts/cluster.sh" down >/dev/null 2>&1
   [ -z "$runner" ] || wait "$runner" 2>/dev/null
   "$repo/scripts/cluster.sh" wipe >/dev/null 2>&1
-  rm -f "$out"
+  rm -rf "$out" "$slow"
 }
 trap finish EXIT
 
@@ -113,8 +114,13 @@ expect "$(printed 2)" '"version":2'
 say "Ctrl-C"
 ctrl_c
 
-say "a terminal that closes"
-run script --quiet --flush --command "exec '$repo/scripts/cluster.sh' run" /dev/null
+say "a terminal that closes while the CLI is being built"
+mkdir -p "$slow"
+printf '#!/bin/sh\nexec sleep 60\n' >"$slow/go"
+chmod +x "$slow/go"
+touch -c -t 200001010000 "$repo/bin/cairn"
+run script --quiet --flush --command "PATH='$slow':\$PATH exec '$repo/scripts/cluster.sh' run" /dev/null
+sleep 0.5 # lets the build begin
 kill -KILL "$runner"
 wait "$runner" 2>/dev/null || runner=
 # Do not check again after a success: cluster.sh is still stopping, and its own greps also name the data directory.
