@@ -115,12 +115,17 @@ say "Ctrl-C"
 ctrl_c
 
 say "a terminal that closes while the CLI is being built"
-mkdir -p "$slow"
-printf '#!/bin/sh\nexec sleep 60\n' >"$slow/go"
+rm -rf "$slow"
+mkdir "$slow"
+printf '#!/bin/sh\n: >"$0.started"\nexec sleep 60\n' >"$slow/go"
 chmod +x "$slow/go"
 touch -c -t 200001010000 "$repo/bin/cairn"
 run script --quiet --flush --command "PATH='$slow':\$PATH exec '$repo/scripts/cluster.sh' run" /dev/null
-sleep 0.5 # lets the build begin
+tries=0
+until [ -e "$slow/go.started" ]; do
+  [ $((++tries)) -le 300 ] || fail "the build of the CLI does not start"
+  sleep 0.2
+done
 kill -KILL "$runner"
 wait "$runner" 2>/dev/null || runner=
 # Do not check again after a success: cluster.sh is still stopping, and its own greps also name the data directory.
