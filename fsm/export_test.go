@@ -88,6 +88,16 @@ func (m *Machine) AcceptUnseen(entry *raft.Log, c *event.Command, now int64) err
 	return m.decider.end(entry, now)
 }
 
+// BeginBatch applies entries like ApplyBatch, but publishes them only when the caller ends the batch.
+func (m *Machine) BeginBatch(entries []*raft.Log) (end func(), err error) {
+	for _, entry := range entries {
+		if _, err := m.decider.apply(entry); err != nil {
+			return nil, err
+		}
+	}
+	return func() { m.published.advance(&m.decider.state) }, nil
+}
+
 // WrongStates has functions that make the state differ from the log, keyed by the prefix of the expected message.
 var WrongStates = map[string]func(m *Machine){
 	"members":                 func(m *Machine) { m.decider.state.removed = append(m.decider.state.removed, "node-9") },

@@ -1,10 +1,13 @@
 package fsm_test
 
 import (
+	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/hashicorp/raft"
 
 	"cairn/event"
 	"cairn/feature/removal"
@@ -99,6 +102,17 @@ func (r *retaining) reduceExtracts() {
 func (r *retaining) dropExtract() {
 	r.deleteTotal()
 	r.apply(Erasing(r, r.m, r.first))
+	r.permitErasureWipes()
+}
+
+// entriesOf returns the entries that do applies.
+func (r *retaining) entriesOf(do func()) []*raft.Log {
+	before := len(r.l.Logs)
+	do()
+	return r.l.Logs[before:]
+}
+
+func (r *retaining) permitErasureWipes() {
 	for range 2 { // the first round erases the event that has the extract, and the second permits the wipe
 		Outcomes(r, r.m, PermitErasureWipes(r, r.l, r.m, NextErasureToPermit(r.m)))
 	}
@@ -201,4 +215,34 @@ func TestExtracts_OvertakenRefoldStoresNothing(t *testing.T) {
 			t.Errorf("overtaken: %t; the stored row is %q, want %q", isOvertaken, got, want)
 		}
 	}
+}
+
+// A follower that is behind can apply the deletion of a projection and the wipe permit of an erasure in one batch. Meanwhile its
+// readers still see the projection, but no longer the extract that says which row the erased event has changed.
+func TestRead_ExtractDroppedWithinBatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader := newRetaining(t, true)
+		leader.activate()
+		leader.deleteDeposits()
+		follower := OpenMachine(t, vfs.NewMem(), nil)
+		defer follower.Close()
+		Outcomes(t, follower, leader.l.Logs)
+		ExpectState(t, follower, "total", "Deposited", rows.Moment{}, bothDeposits)
+		Outcomes(t, follower, leader.entriesOf(func() { leader.apply(Erasing(t, leader.m, leader.first)) }))
+
+		endBatch, err := follower.BeginBatch(leader.entriesOf(func() {
+			leader.deleteTotal()
+			leader.permitErasureWipes()
+		}))
+		if err != nil {
+			t.Fatalf("apply the batch: %v", err)
+		}
+		go func() {
+			synctest.Wait()
+			endBatch()
+		}()
+		if got, err := StateOf(t, follower, "total", "Deposited", rows.Moment{}); !errors.Is(err, rows.ErrNoProjection) {
+			t.Errorf("the read returns the state %s and the error %v, want %v", got, err, rows.ErrNoProjection)
+		}
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"cairn/fsm"
 	"cairn/fsm/fold"
 	"cairn/fsm/projection"
 )
@@ -180,7 +181,11 @@ func (c *rowComparison) stepBuilt(ctx context.Context, rd *Reader, g *projection
 	built.view.SeenBy(g)
 	built.stored = fold.NewReader(built.view.State(), g)
 	built.moment = asOf{position: position, final: true}
-	if built.stale, err = rd.stale.forReader(built); err != nil {
+	built.stale, err = rd.stale.forReader(ctx, built)
+	if errors.Is(err, fsm.ErrSuperseded) {
+		return errNotBuilt
+	}
+	if err != nil {
 		return err
 	}
 	err = c.step(ctx, rd, built, position, "", func() (map[string]bool, error) {

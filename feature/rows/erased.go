@@ -1,6 +1,7 @@
 package rows
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"slices"
@@ -69,6 +70,7 @@ func (cache *staleRowCache) of(c *projection.Catalog, g *projection.Generation) 
 // staleRows lists the rows of one generation that depend on erased events. A nil *staleRows is empty.
 type staleRows struct {
 	through  uint64            // the erasures up to this position are included
+	readAt   uint64            // position that Apply had reached when the erased events had been read
 	first    map[string]uint64 // position of the first erased event, by row key; immutable
 	affected []string          // row keys of the erased events, in the order of the erasures; immutable
 	entries  *staleEntryCache  // recomputed index entries of these rows; reused across erasures
@@ -96,7 +98,26 @@ const (
 )
 
 // forReader returns the rows of r's generation that still reflect erased events. It may return nil if r's scope has none.
-func (cache *staleRowCache) forReader(r *generationReader) (*staleRows, error) {
+//
+// A node keeps erased payloads and their extracts only for the generations in the catalog, and stale rows look current without
+// them. So forReader returns fsm.ErrSuperseded unless the generation was still in the catalog after they had been read.
+func (cache *staleRowCache) forReader(ctx context.Context, r *generationReader) (*staleRows, error) {
+	stale, err := cache.find(r)
+	if stale == nil || err != nil {
+		return nil, err
+	}
+	// Apply changes the extracts before it publishes the catalog of the same batch.
+	if err := r.m.WaitPosition(ctx, stale.readAt); err != nil {
+		return nil, err
+	}
+	if !r.m.Catalog().Has(r.gen.ID) {
+		return nil, fsm.ErrSuperseded
+	}
+	return stale, nil
+}
+
+// find is forReader without the check of the catalog.
+func (cache *staleRowCache) find(r *generationReader) (*staleRows, error) {
 	if !r.catalog.HasErased(r.gen) {
 		return nil, nil
 	}
@@ -199,6 +220,10 @@ func (generation *staleGeneration) update(
 		}
 	}
 
+	var err error
+	if _, updated.readAt, err = v.State().Values(); err != nil {
+		return nil, err
+	}
 	generation.rows.Store(updated)
 	return updated, nil
 }

@@ -80,3 +80,9 @@ func (r *generationReader) TryWithout(ctx context.Context, position uint64, t *W
 	r.without = []uint64{position}
 	return r.tryRows(ctx, t)
 }
+
+// FindStaleRowsAgain repeats the last step of opening r, with an empty cache.
+func (r *generationReader) FindStaleRowsAgain(ctx context.Context) (err error) {
+	r.stale, err = new(staleRowCache).forReader(ctx, r)
+	return err
+}

@@ -12,6 +12,7 @@ import (
 	"cairn/event"
 	"cairn/feature/removal"
 	"cairn/feature/rows"
+	"cairn/fsm"
 	. "cairn/fsm/fsmtest"
 	"cairn/internal/testutil/eventually"
 )
@@ -126,6 +127,43 @@ func TestRows_ScanOvertakenByRemovedFields(t *testing.T) {
 	})
 	if !errors.Is(err, rows.ErrNoProjection) {
 		t.Errorf("the second page has %d rows and the error %v, want %v", len(page.Rows), err, rows.ErrNoProjection)
+	}
+}
+
+// The first read after an erasure finds the affected rows from the erased payloads, or from their retained fields. The node may
+// remove both once the projection is deleted. Opening the reader must then start again, or it would return a row that reflects them.
+func TestRead_OvertakenByWipe(t *testing.T) {
+	for name, before := range map[string]func(overtaking){
+		"payload":         func(overtaking) {},
+		"retained fields": overtaking.deleteStream,
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := newOvertaking(t)
+			Define(t, o.l, o.m, "total", `{"match":{"category":"a"},"key":"event.data.text","init":{"sum":0},"when":{"*":"{'sum': state.sum + event.data.amount}"}}`)
+			erased := o.apply(Appended(Amount("a-1", "Deposited", `1,"text":"x"`)))
+			o.apply(Appended(Amount("a-2", "Deposited", `2,"text":"x"`)))
+			before(o)
+			ExpectState(t, o.m, "total", "x", rows.Moment{}, `{"sum":3}`)
+			erasure := o.apply(Erasing(t, o.m, erased))
+			ExpectState(t, o.m, "total", "x", rows.Moment{}, `{"sum":2}`)
+
+			r, err := o.m.OpenReader(t.Context(), "total", "x", rows.Moment{}, erasure)
+			if err != nil {
+				t.Fatalf("open a reader: %v", err)
+			}
+			defer r.Close()
+			o.deleteTotal()
+			for range 2 { // the leader erases the event that holds the retained fields before it permits the wipe
+				Outcomes(t, o.m, PermitErasureWipes(t, o.l, o.m, o.m.Erasures().NewestPosition()))
+			}
+			if err := WipeSegments(o.m.Storage(), o.m.Position()); err != nil {
+				t.Fatalf("overwrite the erased payload: %v", err)
+			}
+			if err := r.FindStaleRowsAgain(t.Context()); !errors.Is(err, fsm.ErrSuperseded) {
+				got, _ := r.Row(t.Context(), "x")
+				t.Errorf("opening ends with the error %v, and the reader has the state %s; want %v", err, got.Row.State, fsm.ErrSuperseded)
+			}
+		})
 	}
 }
 

@@ -103,7 +103,7 @@ func (rd *Reader) tryOpen(ctx context.Context, name string, scope rowScope, at M
 		r.stored = fold.NewReader(r.view.State(), r.gen)
 	}
 	if err == nil {
-		r.stale, err = rd.stale.forReader(r)
+		r.stale, err = rd.stale.forReader(ctx, r)
 	}
 	if err == nil {
 		stream := ""
