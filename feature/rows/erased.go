@@ -209,7 +209,7 @@ func (generation *staleGeneration) update(
 		switch {
 		case !folded.Erased:
 			keys = c.KeysOf(g, folded)
-		case g.ByStream() && deletions.IsWipeable(position): // the payload is wiped, but the row's key is known: it is the stream name
+		case g.ByStream(): // the stream's deletion has wiped the payload, but the row's key is known: it is the stream name
 			keys = []string{e.Stream}
 		}
 		updated.affected = append(updated.affected, keys...)

@@ -86,3 +86,11 @@ func (r *generationReader) FindStaleRowsAgain(ctx context.Context) (err error) {
 	r.stale, err = new(staleRowCache).forReader(ctx, r)
 	return err
 }
+
+// IsStaleAfterSlowSearch reports whether a search for stale rows finds a key, if it began when r was opened and reads the events now.
+func (r *generationReader) IsStaleAfterSlowSearch(key string) (bool, error) {
+	generation := new(staleRowCache).of(r.catalog, r.gen)
+	stale, err := generation.update(r.view, r.catalog, r.view.Erasures, r.view.Deletions, r.gen)
+	_, isStale := stale.firstErased(key)
+	return isStale, err
+}

@@ -167,6 +167,28 @@ func TestRead_OvertakenByWipe(t *testing.T) {
 	}
 }
 
+// The deletion of a whole stream does not wait for projections that are keyed by stream, and retains no fields for them. A search
+// that it overtakes must still find the stream's row.
+func TestRead_OvertakenByStreamWipe(t *testing.T) {
+	o := newOvertaking(t)
+	Define(t, o.l, o.m, "sums", `{"match":{"category":"a"},"init":{"sum":0},"when":{"*":"{'sum': state.sum + event.data.amount}"}}`)
+	erased := o.apply(Appended(Amount("a-1", "Deposited", "1")))
+	o.apply(Appended(Amount("a-1", "Deposited", "2")))
+	r, err := o.m.OpenReader(t.Context(), "sums", "a-1", rows.Moment{}, o.apply(Erasing(t, o.m, erased)))
+	if err != nil {
+		t.Fatalf("open a reader: %v", err)
+	}
+	defer r.Close()
+
+	o.deleteStream()
+	if err := WipeSegments(o.m.Storage(), o.m.Position()); err != nil {
+		t.Fatalf("overwrite the deleted payloads: %v", err)
+	}
+	if isStale, err := r.IsStaleAfterSlowSearch("a-1"); !isStale || err != nil {
+		t.Errorf("the search finds the row: %t, with the error %v; want it to find the row", isStale, err)
+	}
+}
+
 // A read whose rows are refolded meanwhile starts again. The rows of its discarded attempt must not count towards the page.
 func TestEffects_OvertakenByRefold(t *testing.T) {
 	o := newOvertaking(t)
