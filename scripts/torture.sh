@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Runs the fault tests with fresh seeds: `make torture`. Usage: scripts/torture.sh MINUTES RELEASE [ROUND…]
 # RELEASE is the commit, or the cairn-node binary, to upgrade from. Every round runs at least once. They repeat until
-# the time is up, and the last one finishes. Exit status: 0 = valid, 1 = a round failed, 2 = bad arguments, 4 = no round was conclusive.
+# the time is up, and the last one finishes. A round with too little activity for a verdict gets two more attempts with other seeds.
+# Exit status: 0 = valid, 1 = a round failed, 2 = bad arguments, 4 = a round reached no verdict, or none finished.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -52,9 +53,9 @@ plan() {
 go build -o bin/ ./jepsen-lite ./jepsen-lite/releases ./jepsen-lite/salvage
 out=torture-report/$(date +%F-%H%M%S)
 mkdir -p "$out"
-valid=0 unclear=0 failures=() SECONDS=0
+valid=0 unclear=0 attempts=0 failures=() undecided=() SECONDS=0
 trap 'minutes=0' INT
-for ((i = 0; minutes > 0 && (i < ${#rounds[@]} || SECONDS < 60 * minutes); i++)); do
+for ((i = 0; minutes > 0 && (attempts > 0 || i < ${#rounds[@]} || SECONDS < 60 * minutes); )); do
   round=${rounds[i % ${#rounds[@]}]} seed=$((RANDOM * 32768 + RANDOM + 1)) begun=$SECONDS status=0
   report=$out/$round-$seed
   plan "$round" "$seed" "$report"
@@ -76,12 +77,18 @@ for ((i = 0; minutes > 0 && (i < ${#rounds[@]} || SECONDS < 60 * minutes); i++))
     failures+=("${command[*]}")
   fi
   printf '%4d s  %s\n' $((SECONDS - begun)) "$verdict"
+  if [[ $verdict == unclear* ]]; then
+    ((++attempts == 3)) || continue
+    undecided+=("$round")
+  fi
+  attempts=0 i=$((i + 1))
 done
 
 [ "$i" -ge ${#rounds[@]} ] || echo "not run: ROUNDS='${rounds[*]:i}'"
 echo "$valid valid, $unclear unclear, ${#failures[@]} failed"
+[ ${#undecided[@]} = 0 ] || echo "no verdict in three attempts: ROUNDS='${undecided[*]}'"
 if [ ${#failures[@]} != 0 ]; then
   printf 'repeat with: %s\n' "${failures[@]}"
   exit 1
 fi
-[ "$valid" != 0 ] || exit 4
+[[ $valid != 0 && ${#undecided[@]} == 0 ]] || exit 4
