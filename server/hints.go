@@ -76,8 +76,8 @@ var hints = map[string]string{
 	"cluster version not raised":                               triedAgain,
 	"could not store the applied indexes of the other servers": triedAgain,
 	"raft rejected the new timeouts":                           ofLibrary,
-	"could not accept a connection":                            "unless the node is stopping, raise its limit of open files",
-	"stopped serving calls from other nodes":                   "unless the node is stopping, raise its limit of open files and restart it",
+	"could not accept a connection":                            "raise the node's limit of open files",
+	"stopped serving calls from other nodes":                   "restart the node, and please report this, with this line",
 
 	// Clocks.
 	"the clock of an earlier leader was ahead: the times of events advance at half speed until the clocks reach them": "no action is needed; until then, redelivering a crashed worker's events may take twice as long",

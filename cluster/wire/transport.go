@@ -211,7 +211,8 @@ func (n *tcpNetwork) Serve(s Service) {
 	n.calls = newCallServer(s, n.opts.Requests)
 	n.calls.address = n.peerConns.Addr().String()
 	n.running.Go(func() {
-		if err := n.calls.http.Serve(n.peerConns); !errors.Is(err, http.ErrServerClosed) {
+		// Close closes the queue before the server, so either of them can end Serve.
+		if err := n.calls.http.Serve(n.peerConns); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
 			n.opts.Logger.Error("stopped serving calls from other nodes", "error", err)
 		}
 	})
@@ -393,6 +394,9 @@ var errNoOldSecret = errors.New("the other node runs an older release with the e
 func (n *tcpNetwork) accept() {
 	for {
 		raw, err := n.listener.Accept()
+		if errors.Is(err, net.ErrClosed) {
+			return
+		}
 		if err != nil {
 			select {
 			case <-n.closed:

@@ -8,11 +8,13 @@ import (
 	"maps"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"cairn/internal/testutil/eventually"
 	"cairn/internal/testutil/testnode"
 )
 
@@ -51,6 +53,32 @@ func newTestNetwork(t *testing.T, change func(*Options)) *tcpNetwork {
 }
 
 func addrOf(n *tcpNetwork) string { return string(n.transport.LocalAddr()) }
+
+// failOnWrite fails a test for each line of a log.
+type failOnWrite struct{ *testing.T }
+
+func (w failOnWrite) Write(line []byte) (int, error) {
+	w.Errorf("the log has the line %q, want none", line)
+	return len(line), nil
+}
+
+// Close ends the listeners one after the other. A goroutine that notices this before Close has finished must not report a failure.
+func TestNetwork_StopsSilently(t *testing.T) {
+	n := newTestNetwork(t, func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(failOnWrite{t}, nil)) })
+	n.Serve(Server{}.Serve)
+	closed := n.listener
+	if err := errors.Join(closed.Close(), n.peerConns.Close()); err != nil {
+		t.Fatalf("close the listeners: %v", err)
+	}
+
+	var hasEnded atomic.Bool
+	go func() {
+		n.running.Wait()
+		hasEnded.Store(true)
+	}()
+	eventually.True(t, "the goroutines have ended", func() bool { return hasEnded.Load() || t.Failed() })
+	n.listener = newConnQueue(closed.Addr()) // the cleanup closes the listener again
+}
 
 // Heartbeats are handled like all other messages, although Raft offers a shortcut. The shortcut
 // would change Raft's term and state outside its main goroutine.
