@@ -35,13 +35,13 @@ trap finish EXIT
 
 # run COMMAND… starts what runs the cluster as a job with a process group of its own, so that
 # it can be given Ctrl-C like a terminal does, and waits for its first screen.
-# A job in the background of a shell without job control ignores SIGINT, and so would
-# everything it starts: env has it as in a terminal.
+# A job in the background of a shell without job control ignores SIGINT, and one under nohup
+# ignores SIGHUP. So would everything it starts, so env restores both, as in a terminal.
 run() {
   local end=$((SECONDS + 240)) # it may have to build
   : >"$out" # it has the last run
   set -m
-  env --default-signal=INT "$@" >"$out" 2>&1 </dev/null &
+  env --default-signal=INT,HUP "$@" >"$out" 2>&1 </dev/null &
   runner=$!
   set +m
   until grep -q 'Ctrl-C stops the cluster' "$out"; do
