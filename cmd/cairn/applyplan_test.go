@@ -16,7 +16,7 @@ import (
 
 const paidToCharged = "schema: {type: object}\nupcast: data\nrenamed: Charged\nunnamed: 1\nexamples: [{old: {amount: 1}, new: {amount: 1}}]"
 
-// withoutSimulation makes the node reject simulations, as it does for a token that may only read.
+// withoutSimulation makes the node reject simulations, so that a folder is applied in single steps, like one that is too large.
 func (n *testNode) withoutSimulation() {
 	n.Replace("POST /v1/releases/try", func(w http.ResponseWriter, _ *http.Request) {
 		fail(w, http.StatusForbidden, "forbidden", "not for this token", "")
@@ -78,6 +78,49 @@ func TestApply_StoppedRowsWithoutSimulation(t *testing.T) {
 	}
 }
 
+func TestApply_FailingUpcastWithoutSimulation(t *testing.T) {
+	t.Parallel()
+	const correction = "schema: {type: object, required: [cents]}\nupcast: data\nfrom: {1: \"{'cents': 0}\"}\n" +
+		"examples: [{old: {cents: 1}, new: {cents: 1}}, {schema: 1, old: {}, new: {cents: 0}}]"
+	const merge = "schema: {type: object, required: [cents]}\nupcast: data\nrenamed: Billed\nexamples: [{old: {cents: 1}, new: {cents: 1}}]"
+	for _, tt := range []struct {
+		name, data string
+		files      []string
+		refused    string // the step that is rejected, or ""
+		next       string // the file of the version after that step
+	}{
+		{"it fails", `{}`, []string{"schemas/Paid/2.yaml", paidInCents}, "Paid/2", "schemas/Paid/3.yaml"},
+		{"it fails after a rename", `{"amount":2}`,
+			[]string{"schemas/Paid/2.yaml", paidInCents + "\nrenamed: Charged", "schemas/Charged/1.yaml", paidInCents},
+			"Charged/1", "schemas/Charged/2.yaml"},
+		{"a later schema corrects it", `{}`, []string{"schemas/Paid/2.yaml", paidInCents, "schemas/Paid/3.yaml", correction}, "", ""},
+		{"it merges into a type without schemas", `{}`, []string{"schemas/Paid/2.yaml", merge}, "", ""},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			n, dir := newTestNode(t), t.TempDir()
+			putFiles(t, dir, "schemas/Paid/1.yaml", "schema: {type: object}")
+			n.apply(t, dir, "--yes", 0)
+			n.ok(t, "", "append", "till-1", "--type", "Paid", "--data", tt.data)
+			n.ok(t, "", "append", "till-2", "--type", "Billed", "--data", `{}`)
+
+			n.withoutSimulation()
+			putFiles(t, dir, tt.files...)
+			if tt.refused == "" {
+				n.apply(t, dir, "--yes", 0)
+				return
+			}
+			n.apply(t, dir, "--yes", 1, "nothing was changed", "schema "+tt.refused+" is rejected", "cannot be converted", `no member "amount"`)
+			if code, _, errs := n.run(t, "", "apply", "-f", dir, "--yes", "--stop-rows"); code != 0 {
+				t.Errorf("with --stop-rows, got exit code %d, want 0: %s", code, errs)
+			}
+
+			// An event that was already unconvertible does not block the next version.
+			putFiles(t, dir, tt.next, "schema: {type: object}\nupcast: data\nexamples: [{old: {cents: 1}, new: {cents: 1}}]")
+			n.apply(t, dir, "--yes", 0)
+		})
+	}
+}
+
 // randomFolder returns file contents by name. It edits about half of the files in base, and may add schema versions.
 func randomFolder(rng *rand.Rand, base map[string]string) map[string]string {
 	of := func(all ...string) string { return all[rng.IntN(len(all))] }
@@ -95,7 +138,8 @@ func randomFolder(rng *rand.Rand, base map[string]string) map[string]string {
 	}
 	if len(base) > 1 {
 		files["schemas/Paid/2.yaml"] = of(paidInCents, paidToCharged, paidToCharged, paidInCents+"\nrenamed: Charged",
-			"schema: {}\nupcast: data\nexamples: [{old: {}, new: {}}]")
+			"schema: {}\nupcast: data\nexamples: [{old: {}, new: {}}]",
+			"schema: {}\nupcast: \"{'note': data.note}\"\nexamples: [{old: {note: x}, new: {note: x}}]") // one event has no note
 		put("schemas/Charged/1.yaml", of("schema: {}", paidInCents))
 	}
 	put("groups/mail.yaml", fmt.Sprintf("name: mail\nattempts: %s\nstart: %s", of("3", "4"), of("now", "now", "beginning", "beginning", "2", "9999")))
@@ -141,7 +185,7 @@ func (n *testNode) checkPrediction(t *testing.T, old, files map[string]string) b
 		}
 	}
 	if predicted != 0 {
-		n.withoutSimulation() // so that the real requests confirm the refusal
+		n.withoutSimulation() // so that the single steps and their checks confirm the refusal
 	}
 	code, _, errs := n.run(t, "", "apply", "-f", dir, "--yes")
 	t.Logf("exit code %d for %q after %q", code, files, old)

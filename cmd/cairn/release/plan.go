@@ -287,7 +287,7 @@ func (p *Plan) planSteps(ctx context.Context, steps []*Step) error {
 		p.Steps = append(p.Steps, s)
 	}
 	planner.noteRenames(p.Steps)
-	return nil
+	return planner.refuseUnconvertible(ctx, p.Steps)
 }
 
 // stepsOf returns the unplanned steps. Processes precede groups, because a group's file may adjust the group of a process.
