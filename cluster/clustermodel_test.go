@@ -220,6 +220,10 @@ func (c *clusterModel) compactAt(p *clusterProcess) {
 		p.wal.Rotate()
 	}
 	p.do(func(n *Node) {
+		if !n.gate.enter() { // as in Node.Snapshot, so that Close waits before the log is closed
+			return
+		}
+		defer n.gate.leave()
 		if !n.snapshots.TryAcquire(1) {
 			return
 		}

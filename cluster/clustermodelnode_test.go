@@ -217,7 +217,13 @@ func (l scheduledLog) StoreLogs(entries []*raft.Log) error {
 func (l scheduledLog) DeleteRange(first, last uint64) error {
 	p := l.p
 	_ = p.awaitTurn(diskOf(p.id), taskDelete, fmt.Sprintf("%d to %d", first, last))
-	end, _ := l.LastIndex()
+	if !p.alive() {
+		time.Sleep(time.Millisecond) // lets Close overtake the deletion, unless it waits
+	}
+	end, err := l.LastIndex()
+	if err != nil { // raft-wal can panic if a deletion overlaps with Close
+		p.run.fail("%s deletes entries after it has closed its log: %v", p.id, err)
+	}
 	snapshot := p.snapshotEnd()
 	p.run.countIf(snapshot < first && first <= end, "truncations")
 	p.run.countIf(first <= snapshot && snapshot <= last, "installs over a conflicting log")

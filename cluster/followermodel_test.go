@@ -204,6 +204,10 @@ func (m *followerModel) compactFollower() {
 	}
 	n := p.node.Load()
 	go func() {
+		if !n.gate.enter() { // as in Node.Snapshot, so that Close waits before the log is closed
+			return
+		}
+		defer n.gate.leave()
 		if n.waitFuture(p.ctx, func() raft.Future { return n.raft.Snapshot() }) != nil {
 			return // it has applied nothing new, or has died
 		}
