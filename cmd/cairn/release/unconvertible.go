@@ -30,7 +30,9 @@ func (p *planner) refuseUnconvertible(ctx context.Context, steps []*Step) error 
 			return fmt.Errorf("check the events of type %s: %w", typ, err)
 		}
 		if reason != "" {
-			s.Action, s.Reason, s.Provisional = Refused, reason, false
+			s.Action = Refused
+			s.Reason = reason
+			s.Provisional = false
 		}
 	}
 	return nil
