@@ -37,8 +37,23 @@ type addressBook struct {
 	addrs map[raft.ServerID]raft.ServerAddress
 
 	preferred atomic.Value  // returned by Preferred
-	lacked    atomic.Uint64 // returned by Slowest
+	lacked    atomic.Uint64 // returned by Slowest, unless the follower of report is slower and counts as live
+	report    atomic.Pointer[progressReport]
 	full      atomic.Pointer[wire.DiskFullError]
+}
+
+// progressReport is the last status response of a follower.
+type progressReport struct {
+	lacked uint64
+	at     time.Time
+}
+
+func (m *fixedMembers) Slowest(patience time.Duration) uint64 {
+	lacked := m.list.lacked.Load()
+	if r := m.list.report.Load(); r != nil && time.Since(r.at) <= max(3*time.Second, patience) {
+		return min(lacked, r.lacked)
+	}
+	return lacked
 }
 
 func (b *addressBook) get(id raft.ServerID) (raft.ServerAddress, bool) {
@@ -105,7 +120,6 @@ func (m *fixedMembers) MajorityJoined() bool                                { re
 func (m *fixedMembers) Unjoined() error                                     { return nil }
 func (m *fixedMembers) Emptied() bool                                       { return false }
 func (m *fixedMembers) HasSpace(raft.ServerID) bool                         { return true }
-func (m *fixedMembers) Slowest() uint64                                     { return m.list.lacked.Load() }
 func (m *fixedMembers) Peers() map[string]string                            { return nil }
 func (m *fixedMembers) Plain(string) bool                                   { return false }
 func (m *fixedMembers) HTTPURL(id string) string                            { return "http://" + id }

@@ -45,6 +45,7 @@ type Config struct {
 
 	SnapshotBytes int64 // maximum bytes of Raft entries written between two snapshots; 0 = 96 MiB
 	TrailingBytes int64 // bytes of entries kept after a snapshot for lagging live followers (catchup.go); a quarter is always kept; 0 = 64 MiB
+	CatchUpBytes  int64 // what the leader keeps at most beyond TrailingBytes for a follower that installs a snapshot; 0 = 1 GiB
 	CacheBytes    int64 // size of the cache of recent Raft entries; 0 = 4 MiB, small because reusing memory is cheaper than growing the heap
 
 	ReleaseSpace func() bool // frees reserved disk space after a write hits a full disk, and reports success; may be nil
@@ -79,6 +80,7 @@ func (c Config) withDefaults() Config {
 	c.SegmentSize = cmp.Or(c.SegmentSize, 64<<20)
 	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, 96<<20)
 	c.TrailingBytes = cmp.Or(c.TrailingBytes, 64<<20)
+	c.CatchUpBytes = cmp.Or(c.CatchUpBytes, holdBytes) // a recovery loads the whole Raft log
 	c.CacheBytes = cmp.Or(c.CacheBytes, 4<<20)
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -124,7 +126,7 @@ func (c *Config) Validate() error {
 	if c.ReplaceAfter < c.HeartbeatTimeout {
 		bad("the delay before a dead server is replaced (%s) must be at least the heartbeat timeout (%s)", c.ReplaceAfter, c.HeartbeatTimeout)
 	}
-	if min(c.SegmentSize, c.SnapshotBytes, c.TrailingBytes, c.CacheBytes) < 0 {
+	if min(c.SegmentSize, c.SnapshotBytes, c.TrailingBytes, c.CatchUpBytes, c.CacheBytes) < 0 {
 		bad("sizes must not be negative")
 	}
 	if len(errs) == 0 {

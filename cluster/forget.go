@@ -11,18 +11,18 @@ import (
 // Forget purges Raft entries up to index from the disk, and reports whether every file with such entries has been
 // deleted. If not, call it again after the next entry is written. Only one goroutine may call it.
 //
-// The leader keeps the entries that a live follower lacks, and reports them as needed. Otherwise frequent calls would
+// The leader keeps the entries that a follower lacks (catchup.go), and reports them as needed. Otherwise frequent calls would
 // make a slow follower install one snapshot after another. Entries are also needed during a hold (hold.go).
 func (n *Node) Forget(ctx context.Context, index uint64) (done, needed bool, err error) {
 	if !n.gate.enter() {
 		return false, false, wire.ErrClosed
 	}
 	defer n.gate.leave()
-	lacked := cmp.Or(n.members.Slowest(), math.MaxUint64)
-	if n.installs.sending.Load() > 0 {
-		lacked = 1 // the follower may be too busy with the install to count as live
+	var lacked uint64
+	drop := func() error {
+		lacked = cmp.Or(n.firstLacked(), math.MaxUint64)
+		return n.dropEntries(max(lacked-1, 1)) // Raft also sends the term of the preceding entry
 	}
-	drop := func() error { return n.dropEntries(max(lacked-1, 1)) } // Raft also sends the term of the preceding entry
 	if err := drop(); err != nil || n.log.Oldest() > index {
 		return err == nil, false, err
 	}

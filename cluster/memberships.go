@@ -71,8 +71,8 @@ type memberships interface {
 	// whether any such node may exist.
 	Plain(addr string) bool
 	// Slowest returns the index of the first entry that the slowest live follower lacks, on a
-	// leader that knows it; otherwise 0.
-	Slowest() uint64
+	// leader that knows it; otherwise 0. A follower that has been silent for no longer than patience also counts as live.
+	Slowest(patience time.Duration) uint64
 	// ClockStamp returns the leader's time in nanoseconds, within 1 s of the median of the voters'
 	// clocks. It is called once per entry.
 	ClockStamp() int64

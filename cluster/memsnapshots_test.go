@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -23,7 +25,8 @@ type memSnapshots struct {
 	save         func(*storedSnapshot) error // makes the newest snapshot durable
 	beforeOpen   func(id string) error
 
-	unchecked bool // received snapshots are stored without asking the machine
+	unchecked bool         // received snapshots are stored without asking the machine
+	openDelay atomic.Int64 // nanoseconds that Open takes after it has found the snapshot
 
 	mu     sync.Mutex
 	newest *storedSnapshot
@@ -83,6 +86,7 @@ func (s *memSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error
 	if err != nil {
 		return nil, nil, err
 	}
+	time.Sleep(time.Duration(s.openDelay.Load()))
 	return stored.describe(), io.NopCloser(bytes.NewReader(stored.State.encode())), nil
 }
 

@@ -242,7 +242,7 @@ func (n *Node) startRaft(_ context.Context, snaps storage.Snapshots) error {
 	}
 	n.voteTransport = votes
 	n.leaderTransport = transport
-	r, err := raft.NewRaft(n.raftConfig(), n.machine, logs, stable, shown, transport)
+	r, err := raft.NewRaft(n.raftConfig(), n.machine, logs, stable, installSnapshots{shown, n}, transport)
 	if err != nil {
 		return fmt.Errorf("start Raft: %w", err)
 	}

@@ -28,8 +28,7 @@ import (
 	"cairn/jepsen-lite/workload"
 )
 
-// These sizes make nodes roll segments, write savepoints, and take and install snapshots within seconds. A leader keeps 16 times
-// trailingBytes for a follower that installs a snapshot, which must cover what the workloads write meanwhile.
+// These sizes make nodes roll segments, write savepoints, and take and install snapshots within seconds.
 const (
 	segmentSize    = "256KiB"
 	savepointBytes = "128KiB"

@@ -297,8 +297,9 @@ func (m *Membership) Answers(id raft.ServerID) bool {
 }
 
 // Slowest returns the index of the first entry that the slowest live follower lacks, 0 if this node
-// does not lead or knows of none.
-func (m *Membership) Slowest() uint64 {
+// does not lead or knows of none. A follower that has been silent for no longer than patience also counts as live,
+// unless it has refused a connection since.
+func (m *Membership) Slowest(patience time.Duration) uint64 {
 	r := m.deps.Raft()
 	if r.State() != raft.Leader {
 		return 0
@@ -306,7 +307,7 @@ func (m *Membership) Slowest() uint64 {
 	least := uint64(0)
 	for _, s := range Servers(r) {
 		h := m.lastAnswer(string(s.ID))
-		if string(s.ID) == m.cfg.NodeID || time.Since(h.at) > slowAge {
+		if string(s.ID) == m.cfg.NodeID || h.at.IsZero() || time.Since(h.at) > max(slowAge, patience) {
 			continue
 		}
 		if first := h.LastIndex + 1; least == 0 || first < least {

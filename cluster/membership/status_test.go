@@ -2,6 +2,7 @@ package membership
 
 import (
 	"encoding/json"
+	"math"
 	"reflect"
 	"strings"
 	"testing"
@@ -90,17 +91,28 @@ func TestMembership_Slowest(t *testing.T) {
 		leader.seen[from.id] = h
 	}
 	for _, c := range []struct {
-		ago  time.Duration // time since the slower follower was last heard
-		want uint64
-	}{{0, 6}, {2 * slowAge, 10}} {
+		ago      time.Duration // time since the slower follower was last heard
+		patience time.Duration
+		want     uint64
+	}{{0, 0, 6}, {2 * slowAge, 0, 10}, {2 * slowAge, time.Hour, 6}, {2 * time.Hour, time.Hour, 10}} {
 		// Retry, because the leader's own polls may overwrite the injected reports.
 		eventually.True(t, "the slowest to be known", func() bool {
 			hear(5, c.ago, others[0])
 			hear(9, 0, others[1])
-			return leader.Slowest() == c.want
+			return leader.Slowest(c.patience) == c.want
 		})
 	}
-	if got := others[0].Slowest(); got != 0 {
+	eventually.True(t, "a follower that refuses connections to be ignored", func() bool {
+		hear(5, 0, others[0])
+		hear(9, 0, others[1])
+		leader.Membership.mu.Lock()
+		refused := leader.seen[others[0].id]
+		refused.at = time.Time{}
+		leader.seen[others[0].id] = refused
+		leader.Membership.mu.Unlock()
+		return leader.Slowest(math.MaxInt64) == 10
+	})
+	if got := others[0].Slowest(0); got != 0 {
 		t.Errorf("a follower keeps entries from %d on", got)
 	}
 }

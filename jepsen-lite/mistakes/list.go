@@ -117,7 +117,7 @@ var all = []Mistake{
 		new: `func() error { if WRONG { return nil }; return OLD }()`,
 	}}},
 	{"hasty-compaction", "an erasure drops Raft entries that a follower needs", []patch{{
-		old: `lacked := cmp.Or(n.members.Slowest(), math.MaxUint64)`,
+		old: `lacked = cmp.Or(n.firstLacked(), math.MaxUint64)`,
 		new: `OLD; if WRONG { lacked = math.MaxUint64 }`,
 	}}},
 	{"kept-rows", "state files that contain erased payloads are not replaced", []patch{{

@@ -74,7 +74,7 @@ func (w *World) lateInstall(ctx context.Context, s *staller, killsLeader bool) (
 	if err := absent.Kill(); err != nil {
 		return nil, err
 	}
-	for range 4 { // the leader keeps the entries that a follower lacks until it has been silent for three seconds
+	for range 4 { // the leader keeps the entries that a follower lacks until it notices that the follower is dead
 		_ = sleep.For(ctx, time.Second)
 		w.compactLogs(ctx)
 	}

@@ -244,6 +244,7 @@ func (r *run) options() node.Options {
 			SegmentSize:      w.sizes.segment,
 			SnapshotBytes:    w.sizes.snapshot,
 			TrailingBytes:    w.sizes.trailing,
+			CatchUpBytes:     w.sizes.trailing, // a small limit causes many installs
 			CacheBytes:       64 << 10,
 			CommitTimeout:    w.sizes.commitTimeout,
 			StallTimeout:     w.sizes.stallTimeout,

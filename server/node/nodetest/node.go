@@ -48,6 +48,7 @@ func Start(t *testing.T, id string, change func(*node.Options), join ...string) 
 			},
 			SegmentSize:      16 << 10,
 			TrailingBytes:    1,
+			CatchUpBytes:     1,
 			HeartbeatTimeout: testnode.HeartbeatTimeout,
 		},
 		OnFatal: func(err error) { t.Errorf("%s met a fatal error: %v", id, err) },
