@@ -8,7 +8,9 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"cairn/cmd/cairn/release"
 	"cairn/internal/testutil/sample"
@@ -21,6 +23,29 @@ func (n *testNode) withoutSimulation() {
 	n.Replace("POST /v1/releases/try", func(w http.ResponseWriter, _ *http.Request) {
 		fail(w, http.StatusForbidden, "forbidden", "not for this token", "")
 	})
+}
+
+func TestApply_PlanWaitsForItsTurn(t *testing.T) {
+	t.Parallel()
+	n, dir := newTestNode(t), shopFolder(t)
+	var rejections atomic.Int32 // how many more dry runs the node rejects
+	var delay atomic.Int64
+	n.Replace("POST /v1/releases/try", func(w http.ResponseWriter, r *http.Request) {
+		if rejections.Add(-1) < 0 {
+			n.API.ServeHTTP(w, r)
+			return
+		}
+		time.Sleep(time.Duration(delay.Load()))
+		fail(w, http.StatusServiceUnavailable, "overloaded", "too many dry runs", "")
+	})
+
+	rejections.Store(1)
+	delay.Store(int64(10 * time.Second)) // the default of --timeout, after which the client gives up
+	n.apply(t, dir, "--dry-run", 0, "waiting: too many dry runs", "5 steps to apply")
+
+	rejections.Store(1000)
+	delay.Store(0)
+	n.apply(t, dir, "--dry-run --timeout 3s", 1, "too many dry runs; try again later")
 }
 
 func TestApply_ProjectionFollowsRename(t *testing.T) {

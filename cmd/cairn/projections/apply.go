@@ -111,11 +111,20 @@ func applyFolder(a *cli.App, cmd *cobra.Command, f *releaseFlags) error {
 		return err
 	}
 	defer c.Close()
-	plan, err := release.NewPlan(ctx, c, cluster.ClusterVersion, set, f.consent)
-	if err != nil {
-		return err
+	var plan *release.Plan
+	makePlan := func() (err error) {
+		plan, err = release.NewPlan(ctx, c, cluster.ClusterVersion, set, f.consent)
+		if err != nil {
+			return err
+		}
+		return compareRows(ctx, a, plan, f.dryRun && set.Edition > 0)
 	}
-	if err := compareRows(ctx, a, plan, f.dryRun && set.Edition > 0); err != nil {
+	if cmd.Flags().Changed("timeout") { // the client retries for that long
+		err = makePlan()
+	} else {
+		err = release.InTurn(ctx, func(reason string) { printWaiting(a, reason) }, makePlan)
+	}
+	if err != nil {
 		return err
 	}
 	if f.dryRun || plan.Err() != nil || plan.Pending() == 0 {
@@ -178,6 +187,10 @@ func printReleasePlan(a *cli.App, plan *release.Plan, types typeLookup, exitCode
 	return nil
 }
 
+func printWaiting(a *cli.App, reason string) {
+	fmt.Fprintf(a.Stderr, "waiting: %s\n", words.Printable(reason))
+}
+
 func runRelease(ctx context.Context, a *cli.App, c *client.Client, plan *release.Plan, yes bool) error {
 	total := plan.Pending()
 	stopProgress := func() {}
@@ -199,7 +212,7 @@ func runRelease(ctx context.Context, a *cli.App, c *client.Client, plan *release
 	}
 	waiting := func(reason string) {
 		stopProgress()
-		fmt.Fprintf(a.Stderr, "waiting: %s\n", words.Printable(reason))
+		printWaiting(a, reason)
 		showProgress()
 	}
 	err := plan.Apply(ctx, release.Progress{Before: before, Waiting: waiting})

@@ -13,7 +13,7 @@ type Progress struct {
 	// Before receives each step just before it runs, and may stop Apply by returning an error. unseen is true if a new
 	// trial found problems that the plan may not have shown.
 	Before func(s *Step, unseen bool) error
-	// Waiting receives the reason why the release cannot be submitted yet.
+	// Waiting receives the reason why the release or a step cannot be submitted yet.
 	Waiting func(reason string)
 }
 
@@ -32,7 +32,7 @@ func (p *Plan) Apply(ctx context.Context, progress Progress) error {
 		if !s.Pending() {
 			continue
 		}
-		if err := p.perform(ctx, s, progress.Before); err != nil {
+		if err := p.perform(ctx, s, progress); err != nil {
 			return fmt.Errorf("%s: %w", s, err)
 		}
 		s.Done = true
@@ -43,12 +43,16 @@ func (p *Plan) Apply(ctx context.Context, progress Progress) error {
 var errConcurrent = errors.New("its definition in the cluster has changed since the plan was made")
 
 // perform plans s again and runs it, unless it is no longer needed or would make changes that were not approved.
-func (p *Plan) perform(ctx context.Context, s *Step, before func(*Step, bool) error) error {
+func (p *Plan) perform(ctx context.Context, s *Step, progress Progress) error {
 	again := &planner{target: p.target, sample: s.sample}
 	if p.simulated {
 		again.unmanaged = p.unmanagedWork()
 	}
-	replanned, err := again.step(ctx, s)
+	var replanned *Step
+	err := InTurn(ctx, progress.Waiting, func() (err error) {
+		replanned, err = again.step(ctx, s)
+		return err
+	})
 	switch {
 	case err != nil:
 		return err
@@ -67,10 +71,10 @@ func (p *Plan) perform(ctx context.Context, s *Step, before func(*Step, bool) er
 	replanned.Rows = s.Rows
 	replanned.Work = s.Work
 	*s = *replanned
-	if err := before(s, unseen); err != nil {
+	if err := progress.Before(s, unseen); err != nil {
 		return err
 	}
-	return s.run(ctx)
+	return s.run(ctx) // not in turn: it may have written before it fails, and a repeat could undo another deployment
 }
 
 // covers reports whether approving s also approves replanned, a later plan for the same definition.

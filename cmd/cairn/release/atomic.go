@@ -2,19 +2,12 @@ package release
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"time"
 
-	"cairn/client"
 	"cairn/client/api"
 	"cairn/event"
-	"cairn/internal/sleep"
 )
-
-// maxTurnWait is the longest pause between attempts while another release is being built.
-const maxTurnWait = 5 * time.Second
 
 // hasReleases reports whether the cluster can activate several definitions at one position.
 func (t *target) hasReleases() bool { return t.version >= event.ClusterVersionReleases }
@@ -79,27 +72,16 @@ func (p *Plan) release(ctx context.Context, steps []*Step, progress Progress) er
 	return nil
 }
 
-// stage submits the steps as soon as no other release is being built.
-func (p *Plan) stage(ctx context.Context, steps []*Step, progress Progress) (none api.ReleaseStatus, err error) {
-	var reported string
-	for wait := 50 * time.Millisecond; ; wait = min(2*wait, maxTurnWait) {
+// stage submits the steps as soon as the cluster can take them.
+func (p *Plan) stage(ctx context.Context, steps []*Step, progress Progress) (status api.ReleaseStatus, err error) {
+	err = InTurn(ctx, progress.Waiting, func() (err error) {
 		if err := p.checkUnchanged(ctx, steps); err != nil {
-			return none, err
+			return err
 		}
-		status, err := p.c.StageRelease(ctx, p.request(steps))
-		problem, ok := errors.AsType[*client.Problem](err)
-		if !ok || problem.Code != api.CodeReleasePending {
-			return status, err
-		}
-
-		if problem.Detail != reported {
-			reported = problem.Detail
-			progress.Waiting(reported)
-		}
-		if sleep.For(ctx, wait) != nil {
-			return none, fmt.Errorf("%s: %w", reported, ctx.Err())
-		}
-	}
+		status, err = p.c.StageRelease(ctx, p.request(steps))
+		return err
+	})
+	return status, err
 }
 
 // checkUnchanged returns an error if the steps would now make other changes than those that the user has approved.
