@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"cairn/cmd/cairn/release"
 	"cairn/internal/testutil/sample"
@@ -28,23 +27,20 @@ func (n *testNode) withoutSimulation() {
 func TestApply_PlanWaitsForItsTurn(t *testing.T) {
 	t.Parallel()
 	n, dir := newTestNode(t), shopFolder(t)
-	var rejections atomic.Int32 // how many more dry runs the node rejects
-	var delay atomic.Int64
+	// The node is busy until the command has given up on one plan, and has read the definitions again for the next.
+	var readsAtFirstTry atomic.Int64
 	n.Replace("POST /v1/releases/try", func(w http.ResponseWriter, r *http.Request) {
-		if rejections.Add(-1) < 0 {
+		reads := int64(len(n.Requests("GET /v1/projections")))
+		readsAtFirstTry.CompareAndSwap(0, reads)
+		if reads > readsAtFirstTry.Load() {
 			n.API.ServeHTTP(w, r)
 			return
 		}
-		time.Sleep(time.Duration(delay.Load()))
 		fail(w, http.StatusServiceUnavailable, "overloaded", "too many dry runs", "")
 	})
-
-	rejections.Store(1)
-	delay.Store(int64(10 * time.Second)) // the default of --timeout, after which the client gives up
 	n.apply(t, dir, "--dry-run", 0, "waiting: too many dry runs", "5 steps to apply")
 
-	rejections.Store(1000)
-	delay.Store(0)
+	readsAtFirstTry.Store(0)
 	n.apply(t, dir, "--dry-run --timeout 3s", 1, "too many dry runs; try again later")
 }
 

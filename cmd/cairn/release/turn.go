@@ -23,7 +23,8 @@ func InTurn(ctx context.Context, waiting func(reason string), attempt func() err
 	for wait := 50 * time.Millisecond; ; wait = min(2*wait, maxTurnWait) {
 		err := attempt()
 		problem, ok := errors.AsType[*client.Problem](err)
-		mustWait := ok && (problem.Code == api.CodeReleasePending || problem.Code == api.CodeOverloaded)
+		_, wroteNothing := errors.AsType[*client.UnavailableError](err) // otherwise an earlier request may have committed
+		mustWait := ok && (problem.Code == api.CodeReleasePending || problem.Code == api.CodeOverloaded && wroteNothing)
 		if !mustWait {
 			return err
 		}

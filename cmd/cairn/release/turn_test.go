@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -19,11 +20,20 @@ const busyDetail = "the node has reached its limit of concurrent release dry run
 type busyTransport struct {
 	http.RoundTripper
 	until time.Time
+	lose  bool // the node receives the next request, but its response is lost
 }
 
 func (b *busyTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Method != http.MethodPost || time.Now().After(b.until) {
 		return b.RoundTripper.RoundTrip(r)
+	}
+	if b.lose {
+		b.lose = false
+		resp, err := b.RoundTripper.RoundTrip(r)
+		if err != nil {
+			return nil, err
+		}
+		return nil, errors.Join(io.ErrUnexpectedEOF, resp.Body.Close())
 	}
 	w := httptest.NewRecorder()
 	w.WriteHeader(http.StatusServiceUnavailable)
@@ -72,6 +82,20 @@ func TestApply_KeepsChangeMadeWhileWaiting(t *testing.T) {
 			t.Errorf("Apply returned %v, want it to report the other deployment's change", err)
 		}
 		s.Get("/v1/projections/orders").Check(t, 200, "= 9")
+	})
+}
+
+// A new call would have a new idempotency key, and could undo a rollback of the release that the lost response confirmed.
+func TestApply_DoesNotRepeatUnknownOutcome(t *testing.T) {
+	withShop(t, newest, func(t *testing.T, s shop) {
+		busy := &busyTransport{RoundTripper: s.HTTP1.Transport}
+		c, err := client.New(client.Config{Nodes: []string{s.URL}, Fixed: true, Transport: busy, RetryFor: 10 * time.Second})
+		s.must(err)
+		plan, err := NewPlan(t.Context(), c, newest, s.load(schemasThrough(1), orders(1)), Consent{})
+		s.must(err)
+		busy.until = time.Now().Add(time.Minute)
+		busy.lose = true
+		s.wantError(plan.Apply(t.Context(), quiet), "not known whether the release was staged")
 	})
 }
 
