@@ -231,7 +231,7 @@ func (n *Node) resign(won, term uint64) {
 	}
 }
 
-// errRaftBlocked wraps ErrTimeout for the same reason as in admit.
+// errRaftBlocked wraps ErrTimeout for the same reason as in Admit.
 var errRaftBlocked = fmt.Errorf("%w: this node has lost leadership, and waits for its disk or its state machine; use another node", wire.ErrTimeout)
 
 // isRaftBlocked reports whether this node has given up leadership, and Raft's main goroutine still waits for its writes or its state

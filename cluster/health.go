@@ -109,10 +109,12 @@ func (n *Node) logBehind(was, is bool, hint string) {
 	}
 }
 
-// admit rejects a request if this node is impaired. It first waits briefly, in case the fault has just ended and so
+// Admit rejects a client's request if this node is impaired. It first waits briefly, in case the fault has just ended and so
 // that callers that retry do not spin. The error wraps ErrTimeout, because clients of every release avoid a node after
 // that error, whereas they return to it after ErrNoLeader.
-func (n *Node) admit(ctx context.Context) error {
+//
+// The node's background tasks must not call it. They cannot use another node, and erasures wait for them.
+func (n *Node) Admit(ctx context.Context) error {
 	if n.health.Diagnosis().Impairment != "" {
 		membership.Pause(ctx, longestPause, nil)
 	}

@@ -35,9 +35,8 @@ func TestHealth_SlowLeaderStepsDown(t *testing.T) {
 		}
 		term := c.nodes[next].raft.CurrentTerm()
 		c.propose(next, "during the fault")
-		_, err := sick.Propose(t.Context(), one("rejected"))
-		if read := sick.ReadIndex(t.Context()); !errors.Is(err, ErrTimeout) || !errors.Is(read, ErrTimeout) {
-			t.Errorf("at the slow node: append: %v, read: %v; want ErrTimeout", err, read)
+		if err := sick.Admit(t.Context()); !errors.Is(err, ErrTimeout) {
+			t.Errorf("a client's request at the slow node: got %v, want ErrTimeout", err)
 		}
 		if err := c.nodes[next].Transfer(t.Context(), nodeID(old)); !errors.Is(err, ErrNotPossible) {
 			t.Errorf("transfer to the slow node: got %v, want ErrNotPossible", err)
@@ -53,6 +52,9 @@ func TestHealth_SlowLeaderStepsDown(t *testing.T) {
 
 		slow[old].Store(false)
 		time.Sleep(6 * time.Second)
+		if err := sick.Admit(t.Context()); err != nil {
+			t.Errorf("a client's request after the fault: got %v, want no error", err)
+		}
 		c.propose(old, "after the fault")
 		if got := sick.raft.CurrentTerm(); got != term {
 			t.Errorf("the term rose from %d to %d", term, got)

@@ -37,7 +37,7 @@ const catchUpWait = 500 * time.Millisecond
 // validation of upcasts, and at the earliest ones it also removes idempotency keys, traces and erasure marks.
 const completeCheckVersion = event.ClusterVersionValidUpcasts
 
-// The errors of an append that this node cannot check until it has caught up. They wrap ErrTimeout for the same reason as in admit.
+// The errors of an append that this node cannot check until it has caught up. They wrap ErrTimeout for the same reason as in Admit.
 var (
 	errStaleState = fmt.Errorf("%w: this node %w, and cannot check this append until it has caught up; use another node", wire.ErrTimeout, errBehind)
 	errNoState    = fmt.Errorf("%w: this node %w, and accepts no appends until it has copied the cluster's data; use another node", wire.ErrTimeout, errBehind)
@@ -138,9 +138,6 @@ func (n *Node) propose(ctx context.Context, r *request) []result {
 		return sameError(len(r.appends), wire.ErrClosed)
 	}
 	defer n.gate.leave()
-	if err := n.admit(ctx); err != nil {
-		return sameError(len(r.appends), err)
-	}
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, proposeTimeout)

@@ -45,9 +45,6 @@ var (
 // call, which makes a subsequent read linearizable. While no leader responds, it retries until ctx is done, for at most
 // proposeTimeout, and then returns ErrNoLeader or ErrTimeout.
 func (n *Node) ReadIndex(ctx context.Context) error {
-	if err := n.admit(ctx); err != nil {
-		return err
-	}
 	return n.gate.run(func() error { return n.readIndex(ctx) })
 }
 

@@ -74,7 +74,7 @@ func (o *oldData) step(ctx context.Context) error {
 
 func (o *oldData) deleteIfRedundant(ctx context.Context, dir string) error {
 	n := o.node
-	if err := n.served().ReadIndex(ctx); err != nil {
+	if err := n.served().readBarrier(ctx); err != nil {
 		return err
 	}
 	contained, err := o.isContained(dir)
