@@ -2,6 +2,8 @@ package sim
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -50,7 +52,17 @@ func TestImpairedNode(t *testing.T) {
 				_, err := c.AppendMany(ctx, named("client"))
 				return err
 			},
-			"definition": defineErasureLoad,
+			"timer": func(ctx context.Context, c *client.Client) error {
+				_, err := c.AppendIn(ctx, time.Hour, named("")) // an event ID would require a read barrier first
+				return err
+			},
+			"streaming append": func(ctx context.Context, c *client.Client) (failure error) {
+				lines := []event.Append{named("a"), named("b"), named("c")} // several, so that the node proposes a batch
+				for outcome, err := range c.AppendStream(ctx, slices.Values(lines), client.PipelineOptions{}) {
+					failure = errors.Join(failure, err, outcome.Err)
+				}
+				return failure
+			},
 		} {
 			// A deadline would interrupt the last attempt, and make the outcome unknown.
 			err := r.ask(3*time.Second, func(_ context.Context, c *client.Client) error { return request(t.Context(), c) })
