@@ -25,12 +25,12 @@ var errClosed = errors.New("closed")
 // newReader returns a reader for snapshot k. It first checks that every file exists with the expected size, so missing
 // or truncated files are detected before anything is sent.
 func (s *Store) newReader(k *snapshotRef) (*reader, error) {
-	head, err := appendStreamHead(nil, kindFull, k.encoded)
+	logDir := s.fs.PathJoin(s.images.Path(k.manifest.Image), logName)
+	head, err := appendStreamHead(nil, kindFull, s.currentManifest(k, logDir))
 	if err != nil {
 		return nil, err
 	}
 	r, all := &reader{store: s, ref: k}, []io.Reader{bytes.NewReader(head)}
-	logDir := s.fs.PathJoin(s.images.Path(k.manifest.Image), logName)
 	for _, p := range k.manifest.files(s.fs, logDir, s.fs.PathJoin(k.path, stateName)) {
 		if err := checkSize(s.fs, p); err != nil {
 			return nil, err
@@ -39,6 +39,29 @@ func (s *Store) newReader(k *snapshotRef) (*reader, error) {
 	}
 	r.stream = io.MultiReader(all...)
 	return r, nil
+}
+
+// currentManifest returns the encoded manifest of k, with the hash that its active segment has now. That hash covers payloads, so a
+// wipe outdates it. A newer snapshot is no remedy, because a restarted leader cannot take one until a follower has caught up.
+//
+// If the segment is unreadable or corrupt, the original hash stays, so that the receiver can fetch an intact copy from another node.
+// The length of the result is the same in both cases.
+func (s *Store) currentManifest(k *snapshotRef, logDir string) []byte {
+	m := *k.manifest
+	if m.Active.Name == "" || s.o.VerifyActive == nil {
+		return k.encoded
+	}
+	path := s.fs.PathJoin(logDir, m.Active.Name)
+	hash, err := hashPrefix(s.fs, path, m.Active.Size, false)
+	if err == nil && hash != m.Active.Hash {
+		err = s.o.VerifyActive(path, m.Active.Size)
+	}
+	if err != nil {
+		s.log.Debug("the active segment of a snapshot is not intact", "id", k.id, "error", err) // the receiver reports it
+		return k.encoded
+	}
+	m.Active.Hash = hash
+	return encodeManifest(&m)
 }
 
 func (r *reader) Read(p []byte) (n int, err error) {

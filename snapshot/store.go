@@ -21,7 +21,8 @@ type StoreOptions struct {
 	// It may be called while the log is in use.
 	VerifySegment func(path string) (hash string, err error)
 	// VerifyActive verifies the first size bytes of an unsealed segment. The manifest's hash is not enough, because the
-	// sender may have hashed bytes that were already corrupt. If it is nil, this check is skipped.
+	// sender may have hashed bytes that were already corrupt. The sender uses it to tell a wipe from corruption. If it is nil,
+	// the receiver skips this check, and the sender treats every change as corruption.
 	VerifyActive func(path string, size int64) error
 	// Accept can reject another node's snapshot, for example because of its log ID, before anything is written. If it
 	// is nil, all snapshots are accepted.

@@ -200,6 +200,32 @@ func TestStore_ShortFile(t *testing.T) {
 	}
 }
 
+// The stream's manifest follows a wipe of the active segment. After corruption it keeps the original hash, with which the receiver
+// can fetch an intact copy from another node.
+func TestStore_ActiveSegmentChanges(t *testing.T) {
+	for name, verdict := range map[string]error{"wiped": nil, "corrupt": errors.New("bad checksum")} {
+		t.Run(name, func(t *testing.T) {
+			fs, m := vfs.NewMem(), smallModel(10)
+			n := newNode(t, fs, m)
+			n.store.o.VerifyActive = func(string, int64) error { return verdict }
+			n.checkpoint(t, m)
+			must(t, n.snapshot(m))
+			want := m.manifest(n.gens.Current()).Active.Hash
+			clear(m.active.data[100:200])
+			n.fill(t, m)
+			if verdict == nil {
+				want = m.manifest(n.gens.Current()).Active.Hash
+			}
+
+			sent, err := ReadManifest(bytes.NewReader(n.read(t)))
+			must(t, err)
+			if sent.Active.Hash != want {
+				t.Errorf("the stream lists the hash %s for the active segment, want %s", sent.Active.Hash, want)
+			}
+		})
+	}
+}
+
 // A snapshot does not hash or sync the immutable files of the previous snapshot again.
 func TestStore_LocalSnapshotIsIncremental(t *testing.T) {
 	var opened []string

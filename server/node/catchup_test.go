@@ -2,12 +2,14 @@ package node_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"cairn/cluster/membership"
+	"cairn/feature/task"
 	"cairn/internal/testutil/eventually"
 	"cairn/server/node"
 	"cairn/server/node/nodetest"
@@ -99,6 +101,41 @@ func TestCatchUp_StreamInstead(t *testing.T) {
 		_, err := os.Stat(filepath.Join(second.Options.Dir, "logs", "main", "incoming"))
 		return errors.Is(err, os.ErrNotExist)
 	})
+}
+
+// A leader that restarts between a wipe and its next snapshot can take another only once a follower has caught up. The follower
+// must therefore be able to install the snapshot from before the wipe.
+func TestCatchUp_SnapshotFromBeforeWipe(t *testing.T) {
+	t.Parallel()
+	for _, transfer := range []string{"fetched", "streamed"} {
+		t.Run(transfer, func(t *testing.T) {
+			t.Parallel()
+			withoutEraser := func(o *node.Options) { // it would take the next snapshot
+				o.InterceptTask = func(k *task.Task) {
+					if k.Name == "erasure" {
+						k.Step = func(context.Context) error { return task.ErrDone }
+					}
+				}
+			}
+			first := nodetest.Start(t, "n1", withoutEraser)
+			first.Name("secret", "person:1", 1)
+			erasure := first.Erase("person:1")
+			first.Compact()
+			if err := first.Machine().Storage().WipeSegments(t.Context(), erasure.Position); err != nil {
+				t.Fatal(err)
+			}
+			nodetest.ExpectNowhere(t, filepath.Dir(first.Path("*.seg")), "secret")
+
+			if transfer == "streamed" {
+				first.RefusePeers()
+			}
+			second := nodetest.Start(t, "n2", withoutEraser, first.Gossip)
+			second.GiveUpFetchesAtOnce()
+			second.Await(first)
+			expectSome(second, "install staged")
+			first.Expect("snapshot taken", 1)
+		})
+	}
 }
 
 // expectSome fails the test unless message was logged at least once. Use it for messages that a leader change can
