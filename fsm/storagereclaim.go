@@ -106,7 +106,7 @@ func (s *Storage) unreclaimedPayloads(ctx context.Context, img *image, through u
 
 // urgentDeletedPayloads returns the unreclaimed payloads that WipeSegments must remove, which are all those in:
 //
-//   - The last segment. A snapshot has its hash, so it must not change after the snapshot that follows WipeSegments.
+//   - The last segment. Its hash in a snapshot covers payloads, so a later change would fail the transfers that are in progress.
 //   - A segment with an erased payload. The node uploads it, which must not return deleted payloads to the archive.
 //   - Any segment, if an earlier release may have planned an erasure. Its plan omits the events that a deletion permits wiping.
 //

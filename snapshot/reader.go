@@ -26,18 +26,20 @@ var errClosed = errors.New("closed")
 // or truncated files are detected before anything is sent.
 func (s *Store) newReader(k *snapshotRef) (*reader, error) {
 	logDir := s.fs.PathJoin(s.images.Path(k.manifest.Image), logName)
-	head, err := appendStreamHead(nil, kindFull, s.currentManifest(k, logDir))
-	if err != nil {
-		return nil, err
-	}
-	r, all := &reader{store: s, ref: k}, []io.Reader{bytes.NewReader(head)}
+	r := &reader{store: s, ref: k}
+	var files []io.Reader
 	for _, p := range k.manifest.files(s.fs, logDir, s.fs.PathJoin(k.path, stateName)) {
 		if err := checkSize(s.fs, p); err != nil {
 			return nil, err
 		}
-		all = append(all, &fileReader{reader: r, path: p.path, left: p.size})
+		files = append(files, &fileReader{reader: r, path: p.path, left: p.size})
 	}
-	r.stream = io.MultiReader(all...)
+	// Hash only now, because Raft repeats a failed Open without a pause.
+	head, err := appendStreamHead(nil, kindFull, s.currentManifest(k, logDir))
+	if err != nil {
+		return nil, err
+	}
+	r.stream = io.MultiReader(bytes.NewReader(head), io.MultiReader(files...))
 	return r, nil
 }
 

@@ -18,6 +18,7 @@ import (
 	"cairn/internal/testutil/sample"
 	eventlog "cairn/log"
 	"cairn/server/node/nodetest"
+	"cairn/snapshot"
 )
 
 // Deleted payloads are eventually removed from every node's segments, state, Raft log and snapshots. Other data remains, and the
@@ -154,8 +155,8 @@ func TestDelete_StoppedNode(t *testing.T) {
 	w.ExpectRows("person-4", "person-1", "person-2")
 }
 
-// While a projection has not yet caught up with a deletion, which can take hours, other nodes can fetch the newest snapshot. Its
-// hash is that of the unsealed segment without the payloads.
+// While a projection has not yet caught up with a deletion, which can take hours, other nodes can fetch the newest snapshot. It
+// includes the permit, so it needs no wiped payload, and is sent with the hash of the unsealed segment without the payloads.
 func TestDelete_SnapshotWhileProjectionIsBehind(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Start(t, "n1", nodetest.OnFiles)
@@ -183,18 +184,41 @@ func TestDelete_SnapshotWhileProjectionIsBehind(t *testing.T) {
 		}
 	}
 	through, since := w.Machine().Storage().WipeTarget()
+	unfinished, err := w.Machine().Snapshot() // leaves a savepoint without a snapshot, as a crash can
+	if err != nil {
+		t.Fatal(err)
+	}
+	unfinished.Release()
 	eventually.True(t, "a snapshot without the payloads", func() bool {
 		err := r.RemoveOwn(t.Context(), through+1000, since) // no projection has reached this position
 		if err == nil || r.Purged() {
 			t.Fatalf("it did not wait for the projection: %v", err)
 		}
-		_, m, err := w.Parts().Snapshots.Newest()
-		if err != nil || m == nil || m.Active.Name == "" {
-			t.Fatalf("the newest snapshot: %+v, %v", m, err)
+		m := sentManifest(t, w.Parts().Snapshots)
+		if m.Position < since {
+			t.Fatalf("the newest snapshot ends at position %d, want one that includes the permit at %d", m.Position, since)
 		}
 		b := w.Read(m.Active.Name)[:m.Active.Size]
 		return !bytes.Contains(b, []byte("Secretia")) && fmt.Sprintf("%x", sha256.Sum256(b)) == m.Active.Hash
 	})
+}
+
+// sentManifest returns the manifest with which a node would send its newest snapshot.
+func sentManifest(t *testing.T, store *snapshot.Store) *snapshot.Manifest {
+	t.Helper()
+	meta, _, err := store.Newest()
+	if err != nil || meta == nil {
+		t.Fatalf("the node has no snapshot (%v), want one", err)
+	}
+	_, stream, err := store.Open(meta.ID)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m, err := snapshot.ReadManifest(stream)
+	if err := errors.Join(err, stream.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return m
 }
 
 // The follower's snapshot always lacks the latest erasure. The leader must permit removing the payloads of the earlier

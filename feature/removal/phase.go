@@ -61,7 +61,7 @@ type fileSetID struct {
 // sweepTarget specifies which erased and deleted payloads a node must wipe, and from which set of files.
 type sweepTarget struct {
 	permittedPosition    uint64 // the erasures and deletions up to this position must be wiped
-	minSavepointPosition uint64 // a savepoint must include this position before the wipe begins
+	minSavepointPosition uint64 // the savepoint of the newest snapshot must include this position before the wipe begins
 	lastRaftIndex        uint64 // Raft entries up to this index may contain the payloads
 	fileSet              fileSetID
 }

@@ -67,10 +67,9 @@ func (eraser *Eraser) runPhase(ctx context.Context, s *sweep) error {
 	}
 	switch s.phase {
 	case phaseSavepoint:
-		// A crash reverts the node to its savepoint. That must include the leader's permit to wipe, or the node could need
-		// the payloads again.
-		_, savepointPosition := eraser.machine.Durable()
-		if savepointPosition < s.minSavepointPosition {
+		// A crash reverts the node to its savepoint, and a follower can receive its snapshot, which is never newer. That must
+		// include the leader's permit to wipe, or either node could need the payloads again.
+		if eraser.snapshotPosition() < s.minSavepointPosition {
 			return errors.Join(task.Waiting("no savepoint includes the release of the erasure yet"), eraser.takeSnapshot(ctx))
 		}
 	case phaseSegments, phaseRepair:
@@ -215,17 +214,13 @@ func (eraser *Eraser) purge(ctx context.Context, s *sweep, scope fsm.RowScope) e
 	if err != nil {
 		return err
 	}
-
-	// Take a snapshot if rows were dropped, because the previous savepoint still contains them. Also take one when the wait
-	// for them begins: the wipe has changed the last segment, so peers that fetched the previous snapshot would fail its
-	// hash check.
-	if dropped || !errors.Is(s.waitReason, errDeletedRowsRemain) {
-		if err := eraser.takeSnapshot(ctx); err != nil {
-			return err
-		}
-	}
 	if !dropped {
 		return errDeletedRowsRemain
+	}
+
+	// The previous savepoint still contains the dropped rows.
+	if err := eraser.takeSnapshot(ctx); err != nil {
+		return err
 	}
 	return storage.PurgeRows(ctx, s.permittedPosition, s.fileSet.replacementCount, scope)
 }
