@@ -40,7 +40,7 @@ import (
 // may still contain those payloads.
 var ErrFilesReplaced = errors.New("a snapshot was installed or a segment was replaced meanwhile")
 
-// WipeTarget returns the position up to which erased and deleted payloads may be wiped. A savepoint must cover
+// WipeTarget returns the position up to which erased and deleted payloads may be wiped. A snapshot must cover
 // minSavepointPosition first. Both are 0 if there is nothing to wipe.
 //
 // An erasure counts at its own position, and a deletion at that of its permit. RecordWiped stores a single position for

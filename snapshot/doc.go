@@ -14,7 +14,7 @@
 //
 // Verification has limits. Prepare reuses a local sealed segment whose recorded hash matches the manifest without
 // reading it; the scrubber detects corruption there. The package does not parse the state or the segments
-// (StoreOptions.VerifySegment does that), and rejects only data that it receives, not data that it sends.
+// (StoreOptions.VerifySegment does that), and only the receiver rejects a file because of its hash.
 //
 // At startup the node calls OpenImages and then NewStore, and gives the Store to Raft. In Persist, the state machine
 // writes the output of EncodeLocal to the sink. In Restore, it calls ReadManifest, Images.Promote and, once the old

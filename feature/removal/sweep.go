@@ -67,7 +67,7 @@ func (eraser *Eraser) runPhase(ctx context.Context, s *sweep) error {
 	}
 	switch s.phase {
 	case phaseSavepoint:
-		// A crash reverts the node to its savepoint, and a follower can receive its snapshot, which is never newer. That must
+		// A crash reverts the node at most to its newest snapshot, which a follower can also receive. That snapshot must
 		// include the leader's permit to wipe, or either node could need the payloads again.
 		if eraser.snapshotPosition() < s.minSavepointPosition {
 			return errors.Join(task.Waiting("no savepoint includes the release of the erasure yet"), eraser.takeSnapshot(ctx))
